@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, runtime_checkable
 
 from fenceline.core.clock import HOST_CLOCK, Clock
+from fenceline.core.errors import HostError
 from fenceline.core.registry import Registry
 
 if TYPE_CHECKING:
@@ -33,8 +34,16 @@ class RealTime:
         return HOST_CLOCK
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Fabric:
-        """Bridges in a network namespace of the run's own."""
+        """Bridges in a network namespace of the run's own.
+
+        Raises:
+            HostError: a network has a ``line``: a bridge takes the time that it takes.
+        """
         from fenceline.machines.fabric import Fabric
+        for name, network in topology.networks.items():
+            if network.line is not None:
+                raise HostError(f"networks.{name}.line: only a network in virtual time has a latency and a bandwidth "
+                                "of its own: try another --driver, or the faults packet-delay and rate-limit")
         return Fabric(identity, topology, journal)
 
 

@@ -21,7 +21,7 @@ from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, default_stack
 from fenceline.model.storage import Disk, StorageKind, kinds_in, storage_kinds, storage_model
 from fenceline.model.strict import Name, Strict
-from fenceline.model.units import Duration, Size
+from fenceline.model.units import Bandwidth, Duration, Size
 
 #: The storage of a topology: of every kind that there is.
 Storage = storage_model()
@@ -51,6 +51,16 @@ class Node(Strict):
                                                       "there, and 100 more")
 
 
+class Line(Strict):
+    """What a frame takes from one card of a network to another: by default that of a server room, with a switch and two
+    kernels on its way. Only a network in virtual time can be otherwise."""
+
+    latency: Duration = Field(0.0001, ge=0.0001, le=1, description="one way")
+    jitter: Duration = Field(0.00002, le=1, description="a frame takes up to so much longer, as the seed will have it; "
+                                                        "the frames of one card keep their order")
+    bandwidth: Bandwidth = Field(10**9, description="of each card's cable, for example 100Mbit")
+
+
 class Network(Strict):
     """A layer 2 segment: one bridge in the fabric."""
 
@@ -59,6 +69,8 @@ class Network(Strict):
     device: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.-]{0,14}$")] | None = Field(
         None, description="how the nodes' card in it is called in the guest; absent: eth0, eth1, ... in the file's "
                           "order")
+    line: Line | None = Field(None, description="latency, jitter and bandwidth, as between two sites; only machines in "
+                                                "virtual time can have one")
 
 
 class Shape(Strict):

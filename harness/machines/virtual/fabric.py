@@ -7,6 +7,7 @@ import threading
 from ipaddress import IPv4Address
 from pathlib import Path
 
+from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
 from fenceline.machines.sockets import Wanted
 from fenceline.machines.virtual.capture import PcapFile
@@ -16,8 +17,9 @@ from fenceline.machines.virtual.host import Host
 from fenceline.machines.virtual.nic import NetworkCard
 from fenceline.machines.virtual.rules import SwitchRules
 from fenceline.machines.virtual.sockets import FrameSocket, TcpSocket, UdpSocket
-from fenceline.machines.virtual.switch import JITTER, Port, Switch
+from fenceline.machines.virtual.switch import Port, Switch
 from fenceline.model.addressing import address, bmc_address, harness_address, mac, pdu_address, router_address
+from fenceline.model.shape import Line
 from fenceline.model.topology import Topology
 
 _ASK_AGAIN = 0.1  # s between two ARP probes
@@ -33,11 +35,14 @@ class VirtualFabric(SwitchRules):
         self.clock, self.topology = clock, topology
         self.strangers = {}
         calendar = clock.calendar
-        self.switches = {network: Switch(calendar, network, seed, jitter=JITTER) for network in topology.networks}
+        self.switches: dict[str, Switch] = {}
         self.cards: dict[tuple[str, str], NetworkCard] = {}  # by node and network
         self.hosts: dict[str, Host] = {}
         self.routers: dict[str, Host] = {}
         for number, (network, settings) in enumerate(topology.networks.items()):
+            line = settings.line or Line()
+            self.switches[network] = Switch(calendar, network, seed, round(line.jitter * SECOND),
+                                            round(line.latency * SECOND), 8 * SECOND / line.bandwidth)
             addresses = []
             if settings.role in ("management", "service"):
                 addresses.append(str(harness_address(topology, network)))

@@ -13,8 +13,7 @@ from dataclasses import dataclass, field
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.frames import Frame
 
-LATENCY = 100_000  # ns from port to port: a switch and two kernels of a server room
-JITTER = 20_000  # ns that each frame takes longer at most, as the seed will have it; a port's frames keep their order
+LATENCY = 100_000  # ns from port to port at the least: see ``fenceline.model.shape.Line``
 NS_PER_BYTE = 8  # 1 Gbit/s
 #: Called with a frame and the port that it came in by, before any rule.
 Tap = Callable[["Port", Frame], None]
@@ -123,10 +122,12 @@ class Rule:
 
 
 class Switch:
-    """A learning switch. Every frame takes ``LATENCY``, and up to ``jitter`` (ns) more."""
+    """A learning switch. Every frame takes ``ns_per_byte`` on its port's cable, then ``latency`` (ns), and up to
+    ``jitter`` (ns) more, as the seed will have it; a port's frames keep their order."""
 
-    def __init__(self, calendar: Calendar, name: str, seed: int = 0, jitter: int = 0) -> None:
-        self.name, self.jitter = name, jitter
+    def __init__(self, calendar: Calendar, name: str, seed: int = 0, jitter: int = 0, latency: int = LATENCY,
+                 ns_per_byte: float = NS_PER_BYTE) -> None:
+        self.name, self.jitter, self.latency, self.ns_per_byte = name, jitter, latency, ns_per_byte
         self._chance = random.Random(f"{seed} {name}").random
         self.frames = 0
         self.ports: list[Port] = []
@@ -177,9 +178,9 @@ class Switch:
         self._where[frame.source] = source
         where = None if frame.is_to_group else self._where.get(frame.target)
         targets = [port for port in self.ports if port is not source] if where is None else [where]
-        source.busy_until = max(now, source.busy_until) + len(frame.data) * NS_PER_BYTE
+        source.busy_until = max(now, source.busy_until) + round(len(frame.data) * self.ns_per_byte)
         arrives = source.last_arrival = max(
-            source.last_arrival, source.busy_until + LATENCY + int(self._chance() * self.jitter))
+            source.last_arrival, source.busy_until + self.latency + int(self._chance() * self.jitter))
         for target in targets:
             if target is source:
                 continue

@@ -3,9 +3,16 @@
 from __future__ import annotations
 
 import pytest
+import yaml
 
+from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.errors import HostError
+from fenceline.machines.drivers import make_fabric
+from fenceline.machines.virtual.clock import VirtualClock
+from fenceline.machines.virtual.fabric import VirtualFabric
 from fenceline.machines.virtual.frames import HEADER, Frame
 from fenceline.machines.virtual.switch import LATENCY, NS_PER_BYTE, Port, Rule, Switch
+from fenceline.model.load import TopologyError, dump_topology, load_changed, parse_topology
 
 A, B, C = (bytes.fromhex(f"52540000000{number}") for number in (1, 2, 3))
 EVERYBODY = b"\xff" * 6
@@ -181,3 +188,32 @@ def test_a_checksum_that_was_left_to_the_card_is_filled_in():
     done = left.completed()
     assert done.data[20:22] != bytes(2) and done.header[0] == 0
     assert done.completed() is done
+
+
+def test_a_network_between_two_sites_takes_what_its_line_says():
+    topology = load_changed("web-iscsi", (), {"networks": {"heartbeat": {"line": {
+        "latency": "15ms", "jitter": 0, "bandwidth": "8Mbit"}}}}, "the test")
+    clock = VirtualClock()
+    try:
+        switches = VirtualFabric(clock, topology).switches
+        a, b = Card(clock.calendar, A), Card(clock.calendar, B)
+        switches["heartbeat"].plug_in(a)
+        switches["heartbeat"].plug_in(b)
+        switches["heartbeat"].send(a, frame(A, B))
+        clock.sleep(1)
+    finally:
+        clock.end()
+    assert [when for when, _ in b.heard] == [15_000_000 + 100_000]  # 100 bytes, a microsecond each
+    assert (switches["service"].latency, switches["service"].ns_per_byte) == (LATENCY, NS_PER_BYTE)
+    assert parse_topology(yaml.safe_load(dump_topology(topology)), "it") == topology
+    with pytest.raises(HostError, match=r"networks\.heartbeat\.line: only a network in virtual time"):
+        make_fabric("uml", None, "0", topology, None, HOST_CLOCK)
+
+
+@pytest.mark.parametrize(("line", "said"), [
+    ({"latency": "0.05ms"}, "latency"),  # a machine that runs ahead would be overtaken
+    ({"bandwidth": 1000}, "1000 is not a bandwidth"), ({"bandwidth": "100M"}, "write for example 100Mbit"),
+    ({"bandwidth": "0Gbit"}, "not a bandwidth")])
+def test_a_line_that_makes_no_sense_is_refused(line, said):
+    with pytest.raises(TopologyError, match=said):
+        load_changed("web-iscsi", (), {"networks": {"heartbeat": {"line": line}}}, "the test")
