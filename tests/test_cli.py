@@ -231,7 +231,8 @@ def test_the_options_of_a_command_on_a_node_are_its_own():
         # 1 is an answer of these: what goes wrong is none
         (["compare", "nowhere", "b"], 2, "nowhere: no such history or folder of runs"),
         (["compare", __file__, "b"], 2, "test_cli.py: not a history: file is not a database"),
-        (["chaos", "replay", str(ROOT / "docs")], 2, "docs: no schedule.yaml in it: only an episode's run folder has"),
+        (["chaos", "replay", str(ROOT / "docs")], 2, "docs: neither a schedule nor a run is in it: name a"),
+        (["chaos", "shrink", "cut.feature"], 2, "cut.feature: play the scenario first"),
         (["init", __file__], 1, "test_cli.py/features: Not a directory"),
         (["chaos", "run", "web-iscsi", "--dry-run", "--service", "db"], 2,
          "service: the topology 'web-iscsi' has no 'db'; there are web"),

@@ -13,14 +13,14 @@ or topology, what the host lacks); 3 too little was proven: no episode passed.
 
 
 def _add_schedule(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("schedule", metavar="SCHEDULE", help="its file, or the run folder of an episode")
+    parser.add_argument("schedule", metavar="SCHEDULE", help="its file, or the run folder of an episode or a scenario")
 
 
 def add_sweep(commands: Commands) -> None:
     sweep = commands.add(
         "sweep",
         lazy("sweep", "sweep"),
-        "inject a second fault at every point of a schedule's course, in virtual time",
+        "inject a second fault at every point of a scenario's or a schedule's course, in virtual time",
         "The schedule is played once alone. Then, for each event of its course between two moments and each node,\n"
         "once more from the same seed with the second fault just after that event: the same up to there. Writes\n"
         "found-N.feature for each that breaks a promise; its run folder is one for `fenceline replay`.\n"

@@ -18,6 +18,7 @@ from fenceline.core.project import Project, project_here
 if TYPE_CHECKING:
     from fenceline.chaos.episode import Stage
     from fenceline.chaos.outcome import Outcome
+    from fenceline.chaos.schedule import Schedule
     from fenceline.chaos.soak import Soak
     from fenceline.scenario.pool import ClusterPool
 
@@ -146,10 +147,10 @@ def looked_at(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
 
 def replay(args: argparse.Namespace) -> int:
     """Plays a schedule again, so many times."""
-    from fenceline.chaos.schedule import check, load_schedule, topology_of
+    from fenceline.chaos.schedule import check, topology_of
     from fenceline.reports.history import NAME
 
-    project, schedule = project_here(), load_schedule(schedule_file(args.schedule))
+    project, schedule = project_here(), schedule_in(args.schedule)
     check(schedule, topology_of(schedule, project.topologies), args.schedule)
     folder, outcomes, status = base_of(project, args.output, "replay"), [], 0
     try:
@@ -166,20 +167,27 @@ def replay(args: argparse.Namespace) -> int:
     return told(outcomes) or status
 
 
-def schedule_file(name: str) -> Path:
-    """The schedule that ``name`` means: a file, or a run folder that has one.
+def schedule_in(name: str) -> Schedule:
+    """The schedule that ``name`` means: a file, the run folder of an episode, or that of a scenario.
 
     Raises:
-        ChaosError: it is a folder that has none.
+        ScheduleError: it is none of these.
     """
-    from fenceline.chaos.schedule import SCHEDULE
+    from fenceline.chaos.retold import schedule_of_run
+    from fenceline.chaos.schedule import SCHEDULE, load_schedule
 
     path = Path(name)
+    if path.suffix == ".feature":
+        raise ChaosError(f"{name}: play the scenario first (pytest {name} -k WORD), then name its run folder")
     if not path.is_dir():
-        return path
-    if not (path / SCHEDULE).is_file():
-        raise ChaosError(f"{name}: no {SCHEDULE} in it: only an episode's run folder has one")
-    return path / SCHEDULE
+        return load_schedule(path)
+    if (path / SCHEDULE).is_file():
+        return load_schedule(path / SCHEDULE)
+    schedule = schedule_of_run(path)
+    say("the scenario's faults as a schedule (what its steps did otherwise is left out):")
+    for action in schedule.actions:
+        say(f"  {action}")
+    return schedule
 
 
 def told(outcomes: list[Outcome]) -> int:
@@ -235,12 +243,12 @@ def shrink(args: argparse.Namespace) -> int:
 
     from fenceline.chaos.anchoring import moments_before
     from fenceline.chaos.feature import Found, feature_text
-    from fenceline.chaos.schedule import SCHEDULE, check, dump_schedule, load_schedule, topology_of
+    from fenceline.chaos.schedule import SCHEDULE, check, dump_schedule, topology_of
     from fenceline.chaos.shrink import Shrinker
     from fenceline.machines.drivers import is_repeatable
     from fenceline.reports.history import NAME
 
-    project, schedule = project_here(), load_schedule(schedule_file(args.schedule))
+    project, schedule = project_here(), schedule_in(args.schedule)
     topology = topology_of(schedule, project.topologies)
     check(schedule, topology, args.schedule)
     folder = base_of(project, args.output, "shrink")

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fenceline.chaos.schedule import ScheduleError
-from fenceline.commands.chaos import INTERRUPTED, PROMISE_BROKE, PROVEN_TOO_LITTLE, base_of, reap_dead, schedule_file
+from fenceline.commands.chaos import INTERRUPTED, PROMISE_BROKE, PROVEN_TOO_LITTLE, base_of, reap_dead, schedule_in
 from fenceline.commands.cluster import end_as_by_ctrl_c, say
 from fenceline.commands.faults import fault_class, parameters_of
 from fenceline.core.errors import HostError
@@ -89,11 +89,11 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
     Raises:
         ScheduleError: it makes no sense there.
     """
-    from fenceline.chaos.schedule import check, load_schedule, topology_of
+    from fenceline.chaos.schedule import check, topology_of
     from fenceline.chaos.sweep import EACH, SweepPlan, fits
     from fenceline.machines.drivers import repeatable_driver
 
-    base = load_schedule(schedule_file(args.schedule)).model_copy(
+    base = schedule_in(args.schedule).model_copy(
         update={"driver": repeatable_driver(), "stays": True} | ({} if args.seed is None else {"seed": args.seed}))
     topology = topology_of(base, project.topologies)
     name, *pairs = args.fault

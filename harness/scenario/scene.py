@@ -76,7 +76,7 @@ class Scene:
 
         reused = self.pool.reused
         self._cluster = self.pool.acquire(topology, begin, self.run.folder / "consoles", self.run.info.seed)
-        self.run.note(reused=self.pool.reused > reused)
+        self.run.note(reused=self.pool.reused > reused, given={"topology": self.given[0], "changes": changes})
         self._cluster.waits.asked(_CLIENTS_WITHIN * self._cluster.driver.slowdown)
         self._cluster.waits.routed(_CLIENTS_WITHIN * self._cluster.driver.slowdown)
         self.run.watch(self._cluster)

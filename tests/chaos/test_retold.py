@@ -1,0 +1,62 @@
+"""A scenario's run as a schedule."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict
+
+import pytest
+
+from fenceline.chaos.retold import schedule_of_run
+from fenceline.chaos.schedule import ScheduleError, check, dump_schedule, parse_schedule, topology_of
+from fenceline.faults import make_fault
+from fenceline.model.documents import parse_yaml
+from fenceline.model.event import Event
+from fenceline.model.load import dump_topology, load_topology
+
+
+def at(seconds, kind, **data):
+    return Event(round(seconds * 1e9), "scenario", None, kind, data)
+
+
+def fault(number, seconds, name, **parameters):
+    """It is confirmed half a second after it began."""
+    return [at(seconds, "fault.begin", id=number, fault=name, params=asdict(make_fault(name, **parameters)), cost={}),
+            at(seconds + 0.1, "fault.injected", id=number), at(seconds + 0.5, "fault.confirmed", id=number)]
+
+
+READY = at(10, "ready", service="web")
+COURSE = [READY, *fault(1, 11, "network-cut", node="rs-01", networks="heartbeat"), at(15.5, "fault.healed", id=1),
+          at(16, "fault.begin", id=2, fault="hang", params={"node": "rs-01"}, cost={}),
+          at(16, "fault.unconfirmed", id=2, reason="refused"),
+          *fault(3, 17.25, "power-off", node="rs-02"), at(29.75, "healing"), at(33, "fault.healed", id=3),
+          at(40, "scenario.end")]
+
+
+def saved(folder, events, **facts):
+    (folder / "run.json").write_text(json.dumps({"seed": 7, "driver": "auto", "driver_used": "uml"} | facts))
+    (folder / "topology.yaml").write_text(dump_topology(load_topology("web-iscsi")))
+    (folder / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in events))
+    return folder
+
+
+def test_its_faults_come_and_go_when_they_did(tmp_path):
+    changes = {"fencing": {"action": "off"}}
+    schedule = schedule_of_run(saved(tmp_path, COURSE, given={"topology": "web-iscsi", "changes": changes}))
+    assert [(one.fault, one.parameters["node"], one.at, one.lasts) for one in schedule.actions] == [
+        ("network-cut", "rs-01", 1.0, 4.0), ("power-off", "rs-02", 7.25, 12.0)]
+    assert (schedule.topology, schedule.changes, schedule.seed, schedule.driver, schedule.length) == (
+        "web-iscsi", changes, 7, "uml", 20)
+    check(schedule, topology_of(schedule), "it")
+    assert parse_schedule(parse_yaml(dump_schedule(schedule)), "it") == schedule
+
+
+def test_a_run_that_does_not_name_its_topology_is_played_on_its_own_copy(tmp_path):
+    assert topology_of(schedule_of_run(saved(tmp_path, COURSE))) == load_topology("web-iscsi")
+
+
+@pytest.mark.parametrize(("events", "said"), [([at(1, "broken")], "never was ready"),
+                                              ([READY, at(20, "healing")], "no fault was injected")])
+def test_a_run_without_a_course_is_refused(tmp_path, events, said):
+    with pytest.raises(ScheduleError, match=said):
+        schedule_of_run(saved(tmp_path, events))
