@@ -18,6 +18,8 @@ from typing import IO, Any
 from fenceline.chaos.outcome import Outcome, outcome_to_json
 from fenceline.chaos.schedule import Schedule, parse_schedule
 from fenceline.core.errors import FencelineError, HostError
+from fenceline.core.progress import Progress
+from fenceline.machines.drivers import needs_network, provide_kernel
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
@@ -74,7 +76,12 @@ def die_with_parent() -> None:
 
 def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str, ...]:
     """What starts a worker on this host, with machines of ``driver``; with ``reuse`` it uses a cluster again in virtual
-    time, too."""
+    time, too. Their kernel is compiled first, where it is not in the cache: a worker would seem to hang.
+
+    Raises:
+        HostError: it can't be.
+    """
+    provide_kernel(driver, None, Progress())
     return sys.executable, "-m", "fenceline.chaos.worker", driver, str(history), *([_REUSE] if reuse else [])
 
 
@@ -83,7 +90,6 @@ def main(argv: list[str] | None = None) -> int:
     from fenceline.chaos.stage import on_stage
     from fenceline.core.project import project_here
     from fenceline.host import rootless
-    from fenceline.machines.drivers import needs_network
 
     driver, history, *reuse = argv or sys.argv[1:]
     try:

@@ -26,7 +26,7 @@ from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
 from fenceline.guest.ssh import Session
-from fenceline.machines.drivers import make_driver, make_fabric, needs_network
+from fenceline.machines.drivers import make_driver, make_fabric, needs_network, provide_kernel
 from fenceline.machines.imagestore import held
 from fenceline.machines.protocol import DriverContext, Machine, Power
 from fenceline.model.topology import Topology
@@ -108,6 +108,7 @@ class Cluster:
         for image in self.guests.all_images():
             self._undo.enter_context(held(image))
         self.guests.check(topology, self.options.driver)
+        provide_kernel(self.options.driver, self.options.uri, self.progress)
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
         image = next((one for one in (*images, *self.guests.all_images()) if not one.boots_itself), images[0])
         self.journal = open_journal(self.identity, self._undo)

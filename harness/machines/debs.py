@@ -7,34 +7,47 @@ from __future__ import annotations
 
 import re
 import shlex
+import signal
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 from fenceline.core.errors import HostError
 from fenceline.machines.apt import MIRROR, read_host, release_sources
+from fenceline.machines.process import signal_child
 
 SUITE = "unstable"
+TICK = 30.0  # s
 
 
 class ToolError(HostError):
     """A program that fetches or makes something failed: which, and where its log is."""
 
 
-def run_logged(argv: list[str], log: Path, what: str, cwd: Path | None = None) -> None:
-    """Runs a command with its output in ``log``. Raises ToolError, which names ``what`` and the log."""
+def run_logged(argv: list[str], log: Path, what: str, cwd: Path | None = None,
+               meanwhile: Callable[[], None] = lambda: None) -> None:
+    """Runs a command with its output in ``log``; calls ``meanwhile`` every ``TICK`` seconds of it. Raises ToolError,
+    which names ``what`` and the log."""
     with log.open("ab") as out:
         out.write(f"$ {shlex.join(argv)}\n".encode())
         out.flush()
         try:
-            code = subprocess.run(
-                argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, cwd=cwd
-            ).returncode
+            child = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, cwd=cwd)
         except FileNotFoundError as missing:
             raise ToolError(
                 f"{what}: command {argv[0]!r} is missing; install it"
             ) from missing
-    if code:
-        raise ToolError(f"{what} failed (exit status {code}); see {log}")
+    try:
+        while child.poll() is None:
+            try:
+                child.wait(TICK)
+            except subprocess.TimeoutExpired:
+                meanwhile()
+    finally:
+        signal_child(child, signal.SIGTERM)  # not SIGKILL: make ends its compilers first
+        child.wait()
+    if child.returncode:
+        raise ToolError(f"{what} failed (exit status {child.returncode}); see {log}")
 
 
 def private_apt(work: Path, log: Path) -> list[str]:

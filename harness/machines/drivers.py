@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from fenceline.core.errors import HostError
-from fenceline.machines.kinds import DRIVERS
+from fenceline.machines.kinds import DRIVERS, CompilesKernel
 
 if TYPE_CHECKING:  # pytest's options name the kinds wherever the plugin is installed
     from fenceline.core.clock import Clock
@@ -95,6 +95,16 @@ def make_driver(name: str, context: DriverContext, uri: str | None = None) -> Dr
         HostError: no such driver, or the host can't run it.
     """
     return _kind(name, uri).make(context, uri)
+
+
+def provide_kernel(name: str, uri: str | None, progress: Callable[[str], None]) -> None:
+    """Compiles the kernel of the driver ``name``, where it has one that is not in the cache yet.
+
+    Raises:
+        HostError: no such driver, or it can't be compiled.
+    """
+    if isinstance(kind := _kind(name, uri), CompilesKernel):
+        kind.compile_kernel(progress)
 
 
 def needs_network(name: str | None, uri: str | None = None) -> bool:

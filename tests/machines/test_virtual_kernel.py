@@ -10,7 +10,9 @@ import pytest
 
 from fenceline.commands import host
 from fenceline.core.errors import HostError
+from fenceline.machines import debs
 from fenceline.machines.debs import ToolError
+from fenceline.machines.drivers import provide_kernel
 from fenceline.machines.virtual import build
 from fenceline.machines.virtual.build import KernelBuildError
 from tests.fakes import fake_image
@@ -75,6 +77,25 @@ def test_a_missing_compiler_is_named(monkeypatch, cache):
     with pytest.raises(KernelBuildError, match="not installed: flex, gcc; try: apt-get install flex gcc"):
         build.ensure_kernel(print)
     assert not list(cache.glob("building-*"))
+
+
+def test_the_first_use_compiles_it_and_only_for_machines_that_need_it(monkeypatch):
+    said = []
+    monkeypatch.setattr(build, "ensure_kernel", lambda progress: progress("compiling"))
+    for driver in ("uml", "libvirt", "virtual"):
+        provide_kernel(driver, None, said.append)
+    assert said == ["compiling"]
+
+
+def test_who_waits_is_told_how_far_it_is(monkeypatch, tmp_path):
+    monkeypatch.setattr(debs, "TICK", 0.01)
+    log, told = tmp_path / "log", tmp_path / "told"
+
+    def meanwhile():
+        if build.compiled_files(log) == 2:
+            told.touch()
+    debs.run_logged(["timeout", "60", "sh", "-c", "echo '  CC      a.o'; echo '  AR      a.a'; echo '  CC      b.o'; "
+                     f"until [ -e {told} ]; do sleep 0.01; done"], log, "compiling", meanwhile=meanwhile)
 
 
 def test_too_little_room_is_said(monkeypatch):

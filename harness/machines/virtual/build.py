@@ -32,6 +32,7 @@ TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "
          "apt-get": "apt", "dpkg-deb": "dpkg", "xz": "xz-utils"}
 SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
 _STALE = "building-"
+_FILES = 1800  # that are compiled, for who waits
 
 
 class KernelBuildError(HostError):
@@ -139,7 +140,8 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     apply_patches(tree, log)
     configure(tree, log)
     progress(f"compiling with {_jobs()} jobs")
-    run_logged(["make", "ARCH=um", f"-j{_jobs()}", "linux"], log, "compiling the kernel", cwd=tree)
+    run_logged(["make", "ARCH=um", f"-j{_jobs()}", "linux"], log, "compiling the kernel", cwd=tree,
+               meanwhile=lambda: progress(f"compiled {compiled_files(log)} of some {_FILES} files"))
     result = work / "result"
     result.mkdir()
     # the symbols stay, for gdb (`fenceline replay`)
@@ -153,6 +155,11 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     result.rename(final)
     progress(f"built in {facts['build_seconds']:.0f} s: {final / 'linux'}")
     return VirtualKernel(final / "linux", version, key)
+
+
+def compiled_files(log: Path) -> int:
+    """How many files the kernel's make has compiled, by its output in ``log``."""
+    return len(re.findall(rb"^  CC ", log.read_bytes(), re.M))
 
 
 def _jobs() -> int:

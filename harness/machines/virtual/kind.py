@@ -67,7 +67,7 @@ class Virtual:
     def make(self, context: DriverContext, uri: str | None) -> Driver:
         from fenceline.machines.virtual.driver import VirtualDriver
         kernel = self.compiled_kernel()
-        if kernel is None:  # not built here: a run would seem to hang for half an hour
+        if kernel is None:  # it is compiled before the world begins: that keeps to one CPU
             raise HostError("the virtual machines' kernel is not built yet: fenceline kernel build (10 to 30 minutes, "
                             "once)")
         lacking = lacks(context.fabric.topology, kernel.options())
