@@ -46,6 +46,7 @@ Feature: Upgrades, one node at a time
     And the file system was never mounted on two nodes
     And the VIP never had two owners
 
+  @tour
   Scenario: The agents' package is upgraded on the active node, unattended
     Given the topology "web-iscsi" is up and "web" is answering
     When the package "resource-agents" is upgraded on the active node, which goes on meanwhile

@@ -29,6 +29,7 @@ Feature: Front-end load balancers
       | lvs-keepalived     |
       | haproxy-keepalived |
 
+  @tour
   Scenario: The proxy of the active director dies
     Given the topology "haproxy-keepalived" is up and "web" is answering
     When the daemon "haproxy" is killed on the active node

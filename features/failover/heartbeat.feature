@@ -1,7 +1,7 @@
 Feature: Heartbeat loss
   The cable between the nodes is cut. Neither knows whether the other lives: only the one that fences may go on.
 
-  @smoke @fencing @twin
+  @smoke @fencing @twin @tour
   Scenario: Heartbeat cut triggers fence then relocate
     Given the topology "web-iscsi" is up and "web" is answering
     When the heartbeat network of the active node is cut

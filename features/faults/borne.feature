@@ -1,6 +1,7 @@
 Feature: Small troubles
   What a cluster must bear without fencing anybody and without moving anything.
 
+  @tour
   Scenario: Clocks, names, sessions, queues and administrators
     Given the topology "web-iscsi" is up and "web" is answering
     When the clock of the standby jumps ahead by 60 seconds and back, every 0.5 seconds
@@ -37,6 +38,7 @@ Feature: Small troubles
     Then the cluster is whole again within 30 seconds
     And no service ran without quorum
 
+  @tour
   Scenario: The ping node is lost for both, which is no reason to go anywhere
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     When the ping node client answers no ping

@@ -1,7 +1,7 @@
 Feature: Fencing devices that misbehave, and clusters that must wait for them
   A device may be slow, or refuse its password. Nothing is taken over before it has done its work.
 
-  @fencing
+  @fencing @tour
   Scenario: A slow fencing device delays the takeover, and nothing else
     Given the topology "web-iscsi" is up and "web" is answering
     And the fencing device of the active node is 4 seconds slow

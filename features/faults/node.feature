@@ -22,6 +22,7 @@ Feature: Nodes, their processes, resources and clocks
     Then nobody is fenced for 1 second
     And "web" stays on the active node for 1 second
 
+  @tour
   Scenario: No process can be started on the standby
     Given the topology "web-iscsi" is up and "web" is answering
     When no process can be started on the standby for 4 seconds
@@ -39,7 +40,7 @@ Feature: Nodes, their processes, resources and clocks
     Then "web" answers within 10 seconds
     And nobody is fenced
 
-  @fencing
+  @fencing @tour
   Scenario: Corosync hangs on the active node
     Given the topology "web-iscsi" is up and "web" is answering
     When the daemon "corosync" hangs on the active node

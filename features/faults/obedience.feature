@@ -11,6 +11,7 @@ Feature: Services that don't do what the cluster tells them
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
+  @tour
   Scenario: A stop that takes its time delays a move, and nothing else
     Given the topology "web-iscsi" is up and "web" is answering
     And the stop of "web" takes 8 seconds longer on the active node

@@ -69,7 +69,7 @@ Feature: A replicated disk
     And no acknowledged record of "ledger" is lost
     And "ledger" stays on the active node for 1 second
 
-  @storage
+  @storage @tour
   Scenario: The disk of the primary fails and the service does not notice
     Given the topology "ledger-drbd" is up and "ledger" is answering
     When 20 records have been acknowledged by "ledger" within 30 seconds

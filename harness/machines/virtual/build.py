@@ -32,7 +32,7 @@ TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "
          "apt-get": "apt", "dpkg-deb": "dpkg", "xz": "xz-utils"}
 SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
 _STALE = "building-"
-_FILES = 1800  # that are compiled, for who waits
+_FILES = 1600  # that are compiled, for who waits
 
 
 class KernelBuildError(HostError):

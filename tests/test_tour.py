@@ -1,0 +1,23 @@
+"""What CI plays in virtual time leaves no kind of storage, no stack and no family of faults out."""
+
+from __future__ import annotations
+
+from pytest_bdd.feature import get_feature
+
+from fenceline.chaos.profile import families, family
+from fenceline.core.places import shipped
+from fenceline.core.registry import modules
+from fenceline.model.stack import STACKS
+from fenceline.model.storage import kinds_in, storage_kinds
+from fenceline.scenario.features import known_contexts
+from fenceline.scenario.needs import faults_of, topology_of
+
+
+def test_the_tour_has_one_of_each():
+    modules("step")
+    tour = [scenario.render({}).steps for path in shipped("features").rglob("*.feature")
+            for scenario in get_feature(str(path.parent), path.name).scenarios.values() if "tour" in scenario.tags]
+    topologies = [topology_of(steps) for steps in tour]
+    assert {topology.stack.kind for topology in topologies} == set(STACKS)
+    assert {kind.name for topology in topologies for kind in kinds_in(topology)} == {kind.name for kind in storage_kinds()}
+    assert {family(name) for steps in tour for name in faults_of(steps, known_contexts())} == set(families())
