@@ -109,6 +109,21 @@ def test_a_machine_runs_when_it_asked_to_and_is_told_how_far_it_may_go(world):
     assert kernel.fds == 2 and machine.runs == 2
 
 
+def test_a_machine_that_works_on_is_ahead_of_the_calendar_and_is_met_there(world):
+    world.stretch = 1000
+    seen = []
+
+    class Busy(Kernel):
+        def rest(self):
+            world._words[subject.NOW_WORD] = world._words[machine.word + subject.BUSY_UNTIL_WORD]
+    Busy(world.path, 1, [100]).start()
+    machine = world.start(1, "node-1")
+    world.at(200, lambda: (world.meet(1, lambda: seen.append(world.now)), seen.append(world.now)))
+    assert world.step() and (world.now, machine.local) == (100, 1100)
+    world.run_until(300)
+    assert seen == [1100, 200]
+
+
 def test_a_job_asked_for_while_a_machine_runs_shortens_its_freedom(world):
     begin(world, 1)
     world._words[subject.FREE_UNTIL_WORD] = 1000

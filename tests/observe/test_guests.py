@@ -34,7 +34,7 @@ class Said:
 
     def _wake(self):
         for wake in self.wakers:
-            wake()
+            wake(self)
 
     def ready(self):
         return selectors.EVENT_READ if self.waiting or self.ended else 0

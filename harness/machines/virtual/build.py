@@ -32,6 +32,10 @@ TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "
          "apt-get": "apt", "dpkg-deb": "dpkg", "xz": "xz-utils"}
 SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
 _STALE = "building-"
+#: When, where and by whom it was built is among what a kernel makes its random numbers of: each build would take its
+#: own course (the kernel's Documentation/kbuild/reproducible-builds.rst).
+_NOWHERE = ("KBUILD_BUILD_TIMESTAMP=@0", "KBUILD_BUILD_USER=fenceline", "KBUILD_BUILD_HOST=fenceline",
+            "KBUILD_BUILD_VERSION=1")
 _FILES = 1600  # that are compiled, for who waits
 
 
@@ -140,7 +144,7 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     apply_patches(tree, log)
     configure(tree, log)
     progress(f"compiling with {_jobs()} jobs")
-    run_logged(["make", "ARCH=um", f"-j{_jobs()}", "linux"], log, "compiling the kernel", cwd=tree,
+    run_logged(["make", "ARCH=um", f"-j{_jobs()}", *_NOWHERE, "linux"], log, "compiling the kernel", cwd=tree,
                meanwhile=lambda: progress(f"compiled {compiled_files(log)} of some {_FILES} files"))
     result = work / "result"
     result.mkdir()

@@ -18,7 +18,7 @@ import socket
 import struct
 import time
 import zlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -28,13 +28,15 @@ from fenceline.core.errors import MachineError
 # enum um_timetravel_ops
 ACK, START, REQUEST, WAIT, GET, UPDATE, RUN, FREE_UNTIL, GET_TOD, BROADCAST = range(10)
 MESSAGE = struct.Struct("<IIQ")  # struct um_timetravel_msg: op, seq, time
+_STEP = struct.Struct("<QI")  # what the digest has of a step: when, and whose
 # struct um_timetravel_schedshm: the words of its head (8 bytes each), the running client's id (2 bytes), the clients
 VERSION = 2
 FREE_UNTIL_WORD, NOW_WORD, RUNNING_HALF = 1, 2, 12
-HEAD, SLOT, MAX_CLIENTS = 4096, 128, 64
+HEAD, SLOT, MAX_CLIENTS = 4096, 128, 256
 WANTS_RUN = 1 << 32  # UM_TIMETRAVEL_SCHEDSHM_FLAGS_REQ_RUN in the word of capabilities and flags
 CAN_SHARE = 1  # UM_TIMETRAVEL_SCHEDSHM_CAP_TIME_SHARE
 SLOWNESS_WORD = 8  # of a client's slot: thousandths of its price that work takes, 0: 1000 (our kernel's patch 0001)
+BUSY_UNTIL_WORD = 9  # of a client's slot: until when it may go on while it has work (our kernel's patch 0012)
 NEVER = 1 << 62  # later than anything: a machine that sleeps without a timer asks for 2**63 - 1
 _LOOK_EVERY, _LOOK_WITHIN = 1000, 0.05  # messages, and real seconds without one, after which the time is looked at
 # A machine's kernel looks each 50 ms whether a program computes, and charges what is above 0.5 s (its patch 0003).
@@ -55,14 +57,14 @@ class Machine:
     connection: socket.socket
     slot: int  # its id in the shared memory
     began: int  # when it started: in messages (not in shared memory) a kernel counts from there
+    ended: Callable[[], None]  # called when its kernel ends by itself
     is_waiting: bool = False
     is_paused: bool = False
-    local: int = 0  # how far it has come: with a look-ahead, further than the calendar
+    local: int = 0  # how far it has come: it may be ahead of the calendar
     earliest: int = 0  # it does not run before: it was paused until then
     is_alive: bool = True
     runs: int = 0
     processes: Callable[[], Iterable[int]] = tuple  # the host's: of its kernel, then those in which its programs run
-    computing: dict[int, float] = field(default_factory=dict)  # CPU seconds of each when this turn had taken long
     word: int = field(init=False)  # where its slot begins, in words
     _rest: bytes = field(default=b"", repr=False)
 
@@ -73,15 +75,16 @@ class Machine:
 class Calendar:
     """Serves the socket ``path``, or none before ``listen``; ``epoch`` is the time of day (ns) when the world begins.
 
-    A machine may run ``lookahead`` ns beyond what is due on another machine, where nothing that this one sends can
-    arrive sooner: that saves most changes from one to the other. It then is ahead of the calendar, and so an interrupt
-    may find it up to so much later.
+    Two things save most changes from one machine to another. One that is idle may go ``lookahead`` ns beyond what is
+    due on another machine, where nothing that this one sends can arrive sooner. One that has work goes on with it for
+    ``stretch`` ns, whatever is due: an interrupt may find it so much later, as it does a busy CPU. What it does to its
+    devices meanwhile is done when the calendar has come there; so the calendar's time never goes back.
 
     ``digest`` is a fingerprint of all steps: equal for two runs that took the same course. ``seed`` says which machine
     is first where several are due at one instant.
     """
 
-    lookahead = 0
+    lookahead = stretch = 0
 
     def __init__(self, path: Path | None = None, epoch: int = 0, patience: float = PATIENCE, seed: int = 0) -> None:
         self.epoch, self.patience, self.path, self._seed = epoch, patience, path, str(seed)
@@ -90,7 +93,7 @@ class Calendar:
         #: host's time: from here on the course may be another one the next time.
         self.computed: Callable[[Machine], None] = lambda machine: None
         self.machines: dict[int, Machine] = {}  # by slot
-        self._ended: dict[int, Callable[[], None]] = {}
+        self._numbered: dict[int, Machine] = {}
         self._starting: dict[int, tuple[socket.socket, int]] = {}
         self._jobs: list[tuple[int, int, Callable[[], None]]] = []
         self._job_number = 0
@@ -122,7 +125,7 @@ class Calendar:
 
     @property
     def now(self) -> int:
-        """Virtual nanoseconds since the world began."""
+        """Virtual nanoseconds since the world began; while a machine runs, as far as that has come."""
         return self._words[NOW_WORD]
 
     @property
@@ -132,15 +135,17 @@ class Calendar:
 
     def at(self, when: int, job: Callable[[], None]) -> None:
         """Has ``job`` done at ``when``, or now if that is past; jobs of one instant in the order of their asking."""
-        when = max(when, self.now)
+        words = self._words
+        if when < words[NOW_WORD]:
+            when = words[NOW_WORD]
         self._job_number += 1
         heapq.heappush(self._jobs, (when, self._job_number, job))
-        if when < self._words[FREE_UNTIL_WORD]:
-            self._words[FREE_UNTIL_WORD] = when  # a running machine looks at it before it goes on
+        if when < words[FREE_UNTIL_WORD]:
+            words[FREE_UNTIL_WORD] = when  # a running machine looks at it before it goes on
 
     def after(self, delay: int, job: Callable[[], None]) -> None:
         """Has ``job`` done ``delay`` ns from now."""
-        self.at(self.now + delay, job)
+        self.at(self._words[NOW_WORD] + delay, job)
 
     def watch(self, source: socket.socket, readable: Callable[[], None]) -> None:
         """Calls ``readable`` whenever ``source`` has something to read, while a machine runs or is waited for."""
@@ -151,12 +156,11 @@ class Calendar:
         del self._readable[source.fileno()]
         self._epoll.unregister(source.fileno())
 
-    def serve(self, until: Callable[[], bool], who: str, silent: Callable[[], None] = lambda: None,
-              work: Callable[[], float] = float) -> None:
-        """Answers whoever speaks, without time going on; calls ``silent`` when nobody did for 50 ms. Raises Runaway,
-        naming ``who``, when that takes too long: it did more ``work`` (CPU seconds) than is good, or nothing for very
-        long. (A busy host may let it wait for a CPU, or for its disk, for a minute.)"""
-        poll, readable, turns, begun = self._epoll.poll, self._readable, 0, 0.0
+    def serve(self, until: Callable[[], bool], who: str, work: Callable[[], float] = float) -> None:
+        """Answers whoever speaks, without time going on. Raises Runaway, naming ``who``, when that takes too long: it
+        did more ``work`` (CPU seconds) than is good, or nothing for very long. (A busy host may let it wait for a CPU,
+        or for its disk, for a minute.)"""
+        turns, begun = 0, 0.0
         while not until():
             turns += 1
             if turns % _LOOK_EVERY == 0 or begun:
@@ -167,13 +171,10 @@ class Calendar:
                     raise Runaway(f"{who} did not give the right to run back within {took:.0f} s of real time, "
                                   f"at {self.now / 1e9:.9f} s of virtual time; its console may tell what it does")
             # looked at again now and then: that a process ended is nothing to read
-            events = poll(_LOOK_WITHIN)
+            events = self._epoll.poll(_LOOK_WITHIN)
             if not events:
-                silent()
                 begun = begun or time.monotonic() - _LOOK_WITHIN
-            for fd, _ in events:
-                if (hear := readable.get(fd)) is not None:  # not forgotten by the one before it
-                    hear()
+            self._hear_all(events)
 
     # machines
 
@@ -192,22 +193,20 @@ class Calendar:
         slot = next((n for n in range(1, MAX_CLIENTS) if n not in self.machines), None)
         if slot is None:
             raise MachineError(f"machine {name}: a world has room for {MAX_CLIENTS - 1} running machines")
-        machine = Machine(number, name, connection, slot, self.now)
+        machine = Machine(number, name, connection, slot, self.now, ended)
         for word in range(machine.word, machine.word + SLOT // 8):
             self._words[word] = 0
         self.slow(machine, slowness)
-        self.machines[slot] = machine
+        self.machines[slot] = self._numbered[number] = machine
         self.machines = dict(sorted(self.machines.items(), key=lambda one: derived(self._seed, one[1].name, 8)))
-        self._ended[slot] = ended
         self.unwatch(connection)
         self.watch(connection, lambda: self._hear(machine))
         self._note(machine)
-        self._halves[RUNNING_HALF] = slot
         job_due, others, _, _ = self._look()
-        self._words[FREE_UNTIL_WORD] = min(job_due, others + self.lookahead)
+        self._let_run(machine, job_due, others)
         # without both descriptors the kernel takes whatever numbers lie on its stack
         socket.send_fds(connection, [MESSAGE.pack(ACK, seq, slot)], [self._memfd, self._null])
-        self._await(machine)
+        self._await(machine, machine.began)
         return machine
 
     def pause(self, machine: Machine) -> None:
@@ -222,16 +221,16 @@ class Calendar:
         """From now on all work of ``machine`` takes ``slowness`` times as long as it costs."""
         self._words[machine.word + SLOWNESS_WORD] = max(1, round(slowness * 1000))
 
-    @contextlib.contextmanager
-    def met(self, number: int) -> Iterator[None]:
-        """While it lasts it is the time of the machine with this number, where that is ahead: for a message to it."""
-        before = self.now
-        local = max((one.local for one in self.machines.values() if one.number == number), default=0)
-        self._words[NOW_WORD] = max(before, local)
+    def meet(self, number: int, tell: Callable[[], None]) -> None:
+        """Has ``tell`` give the machine with this number a message: at its own time, where that is ahead."""
+        words, machine = self._words, self._numbered.get(number)
+        before = words[NOW_WORD]
+        if machine is not None and machine.local > before:
+            words[NOW_WORD] = machine.local
         try:
-            yield
+            tell()
         finally:
-            self._words[NOW_WORD] = before
+            words[NOW_WORD] = before
 
     def drop(self, machine: Machine) -> None:
         """Forgets a machine: it was powered off."""
@@ -242,7 +241,7 @@ class Calendar:
         machine.connection.close()
         for word in range(machine.word, machine.word + SLOT // 8):
             self._words[word] = 0
-        del self.machines[machine.slot], self._ended[machine.slot]
+        del self.machines[machine.slot], self._numbered[machine.number]
 
     # time
 
@@ -262,10 +261,9 @@ class Calendar:
             return True
         machine.is_waiting = False
         machine.runs += 1
-        self._words[FREE_UNTIL_WORD] = min(job_due, others + self.lookahead)
-        self._halves[RUNNING_HALF] = machine.slot
+        self._let_run(machine, job_due, others)
         self._send(machine, RUN, self.steps & 0xFFFFFFFF, when - machine.began)
-        self._await(machine)
+        self._await(machine, when)
         return True
 
     def run_until(self, when: int) -> None:
@@ -309,25 +307,40 @@ class Calendar:
 
     def _note(self, machine: Machine | None) -> None:
         self.steps += 1
-        self.digest = zlib.crc32(struct.pack("<QI", self.now, machine.number + 1 if machine else 0), self.digest)
+        self.digest = zlib.crc32(_STEP.pack(self._words[NOW_WORD], machine.number + 1 if machine else 0), self.digest)
 
-    def _await(self, machine: Machine) -> None:
-        machine.computing.clear()
+    def _let_run(self, machine: Machine, job_due: int, others_due: int) -> None:
+        words = self._words
+        words[FREE_UNTIL_WORD] = min(job_due, others_due + self.lookahead)
+        words[machine.word + BUSY_UNTIL_WORD] = words[NOW_WORD] + self.stretch
+        self._halves[RUNNING_HALF] = machine.slot
 
-        def silent() -> None:
-            if not machine.computing:
-                machine.computing = cpu_seconds(machine.processes())
+    def _await(self, machine: Machine, since: int) -> None:
+        """Until ``machine``, which was let run at ``since``, gives the right to run back."""
+        for _ in range(_LOOK_EVERY):  # nearly every turn is over at once, and there are millions of them
+            events = self._epoll.poll(_LOOK_WITHIN)
+            self._hear_all(events)
+            if not events or machine.is_waiting or not machine.is_alive:
+                break
+        if machine.is_alive and not machine.is_waiting:
+            self._await_long(machine)
+        machine.local, self._words[NOW_WORD] = self._words[NOW_WORD], since
+        self._halves[RUNNING_HALF] = 0
+
+    def _await_long(self, machine: Machine) -> None:
+        computing = cpu_seconds(machine.processes())
 
         def work() -> float:
-            now = cpu_seconds(machine.processes())
-            return sum(seconds - machine.computing.get(pid, 0.0) for pid, seconds in now.items())
-        self.serve(lambda: machine.is_waiting or not machine.is_alive, f"machine {machine.name}", silent, work)
-        if machine.computing:
-            now = cpu_seconds(list(machine.computing)[1:])
-            if any(now[pid] - machine.computing[pid] >= _COMPUTED for pid in now):
-                self.computed(machine)
-        machine.local = self.now
-        self._halves[RUNNING_HALF] = 0
+            return sum(seconds - computing.get(pid, 0.0) for pid, seconds in cpu_seconds(machine.processes()).items())
+        self.serve(lambda: machine.is_waiting or not machine.is_alive, f"machine {machine.name}", work)
+        programs = cpu_seconds(list(computing)[1:])
+        if any(seconds - computing[pid] >= _COMPUTED for pid, seconds in programs.items()):
+            self.computed(machine)
+
+    def _hear_all(self, events: list[tuple[int, int]]) -> None:
+        for fd, _ in events:
+            if (hear := self._readable.get(fd)) is not None:  # not forgotten by the one before it
+                hear()
 
     # the protocol
 
@@ -349,10 +362,12 @@ class Calendar:
             data = machine.connection.recv(4096)
         except ConnectionError:
             data = b""
+        if len(data) == MESSAGE.size and data[0] == WAIT and not machine._rest:  # nearly all that it ever says
+            machine.is_waiting = True
+            return
         if not data:
-            ended = self._ended[machine.slot]
+            self.at(self.now, machine.ended)
             self.drop(machine)
-            ended()
             return
         data = machine._rest + data
         whole = len(data) - len(data) % MESSAGE.size

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import math
 import os
+import queue
 import threading
 from collections import Counter, deque
 from collections.abc import Callable
@@ -23,6 +24,8 @@ from fenceline.machines.virtual.switch import LATENCY
 
 #: The time of day at which a world begins, ns since 1970: the same in each, as guests see it. 2027-01-15 08:00 UTC.
 EPOCH = 1_800_000_000_000_000_000
+#: ns for which a machine that has work is not interrupted: a tenth of its scheduler's tick.
+STRETCH = 1_000_000
 
 
 class _Turn:
@@ -31,7 +34,7 @@ class _Turn:
     def __init__(self, clock: VirtualClock, name: str) -> None:
         self.name = name
         self._clock = clock
-        self.go = threading.Semaphore(0)
+        self.go: queue.SimpleQueue[None] = queue.SimpleQueue()  # as a semaphore: Python's own is four times as slow
         self.wait_number = 0
         self.is_waiting = False
         self.was_notified = False
@@ -53,7 +56,7 @@ class _Thread(threading.Thread):
         self._has_ended = False
 
     def run(self) -> None:
-        self._turn.go.acquire()
+        self._turn.go.get()
         try:
             self._clock.enter(self._turn)
             self._work()
@@ -107,8 +110,7 @@ class VirtualClock:
         self._drawn: Counter[str] = Counter()
         self._make_poller = make_poller
         self.calendar = Calendar(epoch=epoch, seed=seed)
-        self.calendar.lookahead = LATENCY - 1
-        self._seen_ns = 0
+        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
         self._over_ns: int | None = None  # when it was, when the calendar was closed
         self._ready: deque[_Turn] = deque()
         self._local = threading.local()
@@ -124,11 +126,7 @@ class VirtualClock:
     # the clock's own
 
     def now_ns(self) -> int:
-        if self._over_ns is not None:
-            return self._over_ns
-        # with a look-ahead the calendar goes back from a machine that is ahead; whoever looks does not
-        self._seen_ns = max(self._seen_ns, self.calendar.now)
-        return self._seen_ns
+        return self.calendar.now if self._over_ns is None else self._over_ns
 
     def now(self) -> float:
         return self.now_ns() / 1e9
@@ -181,7 +179,7 @@ class VirtualClock:
             look()
             return
         self._visit = look
-        self._main.go.release()
+        self._main.go.put(None)
         self._visited.acquire()
 
     # turns
@@ -202,7 +200,7 @@ class VirtualClock:
         self._turns.remove(self._local.turn)
         self._local.turn = None
         if not self._has_ended:
-            self._next().go.release()
+            self._next().go.put(None)
 
     def make_ready(self, turn: _Turn) -> None:
         """``turn`` may go on when those before it have waited."""
@@ -220,7 +218,7 @@ class VirtualClock:
         self.calendar.close()
         for turn in self._turns:
             if turn is not self._main:
-                turn.go.release()
+                turn.go.put(None)
 
     def _wait(self, delay: int | None) -> None:
         turn: _Turn | None = getattr(self._local, "turn", None)
@@ -233,7 +231,7 @@ class VirtualClock:
             self.calendar.after(delay, lambda: self.make_ready(turn) if number == turn.wait_number else None)
         following = self._next()
         if following is not turn:
-            following.go.release()
+            following.go.put(None)
             self._until_it_is(turn)
         turn.is_waiting = False
         turn.wait_number += 1
@@ -245,18 +243,18 @@ class VirtualClock:
 
     def _until_it_is(self, turn: _Turn) -> None:
         try:
-            turn.go.acquire()
+            turn.go.get()
             while turn is self._main and self._visit is not None:
                 look, self._visit = self._visit, None
                 try:
                     look()
                 finally:
                     self._visited.release()
-                turn.go.acquire()
+                turn.go.get()
         except BaseException:  # Ctrl-C, in the main thread: it goes on when whoever has the turn waits
             if turn not in self._ready:
                 self._ready.append(turn)
-            turn.go.acquire()
+            turn.go.get()
             turn.is_waiting = False
             raise
 

@@ -164,6 +164,13 @@ class VirtualMachine(MachineBase):
         self._media[0].close()
         self._media[0] = self.disk(0).medium = Medium(image.rootfs)
 
+    def pause(self, watchdog: float = 0.0) -> None:
+        if (place := self._kernel.place) is not None:
+            # what it has done ahead of the calendar, it did before it stood still
+            self._clock.calendar.pause(place)
+            self._clock.sleep((place.local - self._clock.now_ns()) / SECOND)
+        super().pause(watchdog)
+
     def _suspend(self) -> None:
         self._clock.calendar.pause(self._kernel.place)
 

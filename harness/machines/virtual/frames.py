@@ -15,10 +15,9 @@ def checksum(data: bytes) -> int:
     """The Internet checksum of ``data`` (RFC 1071)."""
     if len(data) % 2:
         data += b"\0"
-    total = sum(struct.unpack(f"!{len(data) // 2}H", data))
-    while total >> 16:
-        total = (total & 0xFFFF) + (total >> 16)
-    return ~total & 0xFFFF
+    total = int.from_bytes(data, "big")
+    # the ones' complement sum of its words is what is left of it by 0xFFFF, and 0 only where all are
+    return -total % 0xFFFF if total else 0xFFFF
 
 
 @dataclass(frozen=True, slots=True)

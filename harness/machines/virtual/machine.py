@@ -53,6 +53,7 @@ class Kernel:
                 *devices,
                 "root=/dev/vda", "rw", "rootfstype=ext4", "quiet", "con=null", "con0=null,fd:1", "ssl=null",
                 f"umid={self.name}", "uml_dir=.", "net.ifnames=0", "panic=0", f"brd.rd_size={_MEMORY_DISK}",
+                "virtio_net.napi_tx=0",  # no interrupt for each frame that was sent
                 *self.arguments]
 
     @property

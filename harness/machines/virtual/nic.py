@@ -16,7 +16,6 @@ from fenceline.machines.virtual.vhost import Device
 _FEATURES = sum(1 << bit for bit in (0, 1, 5, 7, 11, 15, 16))
 _RECEIVE, _SEND = 0, 1
 _TOLD_AFTER = 1_000  # ns until the card looks at the room that it was given
-_SENT_AFTER = 50_000  # ns until it tells that it has sent, once for all that it did in that time: an interrupt is dear
 _WAITING = 1000  # frames that wait for the guest to make room; what comes then is lost
 #: ns that a cable must be out, or in, until the guest is told so. Shorter contacts lose frames only, as with the other
 #: drivers; Linux acts on news of a carrier once a second at most, and would make a second of each.
@@ -36,7 +35,6 @@ class NetworkCard(Device, Port):
         self._has_carrier = True  # what the guest was told last
         self._changes = 0
         self._waiting: deque[Frame] = deque()
-        self._is_telling = False
         Port.__init__(self, name)
         Device.__init__(self, calendar, name, path)
         self.switch = switch
@@ -65,26 +63,25 @@ class NetworkCard(Device, Port):
     def unplugged(self) -> None:
         self._has_carrier = self.is_up
         self._waiting.clear()
-        self._is_telling = False
 
     def kicked(self, ring: int) -> None:
         if ring == _RECEIVE:  # there is room again
             if self._waiting:
                 self.after(_TOLD_AFTER, self._flush)
             return
-        sending = self.rings[_SEND]
+        sending, frames = self.rings[_SEND], []
         while (taken := self.take(sending)) is not None:
             head, chain = taken
             data = self.gather(chain)
             self.give(sending, head, 0)
             if len(data) > HEADER.size + 14:
-                self.switch.send(self, Frame(data[HEADER.size:], data[:HEADER.size]))
-        if not self._is_telling:
-            self._is_telling = True
-            self.after(_SENT_AFTER, self._tell_sent)
+                frames.append(Frame(data[HEADER.size:], data[:HEADER.size]))
+        # the guest may be ahead of the world, in which its cable is pulled or its power cut by then
+        self.after(0, lambda: self._send(frames))
 
-    def _tell_sent(self) -> None:
-        self._is_telling = False
+    def _send(self, frames: list[Frame]) -> None:
+        for frame in frames:
+            self.switch.send(self, frame)
         self.call(_SEND)
 
     def deliver(self, frame: Frame) -> None:

@@ -25,11 +25,11 @@ _WAITING = 4096  # datagrams or frames that wait for their reader; what comes th
 
 
 class VirtualSocket:
-    """What is ready for somebody, and who is to be told. ``wakers`` are called when that may have changed."""
+    """What is ready for somebody, and who is to be told. ``wakers`` are called with it when that may have changed."""
 
     def __init__(self, clock: VirtualClock) -> None:
         self.clock = clock
-        self.wakers: list[Callable[[], None]] = []
+        self.wakers: list[Callable[[VirtualSocket], None]] = []
         self.is_closed = False
         self._timeout: float | None = None
         self._changed = threading.Condition()
@@ -65,7 +65,7 @@ class VirtualSocket:
         with self._changed:
             self._changed.notify_all()
         for wake in list(self.wakers):
-            wake()
+            wake(self)
 
     def _wait(self, events: int, timeout: float | None) -> None:
         """Waits until it is ready for one of ``events``. TimeoutError; BlockingIOError where ``timeout`` is 0."""
@@ -225,9 +225,7 @@ class FrameSocket(VirtualSocket):
     def _heard(self, source: Port, frame: Frame) -> None:
         if source is not self._sender and (self._among is None or self._among(source)) and self._match(frame.data):
             self._waiting.append((frame.data, self.clock.now_ns()))
-            # in a machine's own turn: whoever reads is told in the calendar's
-            if len(self._waiting) == 1:
-                self.clock.calendar.after(0, self.tell)
+            self.tell()
 
     def ready(self) -> int:
         return selectors.EVENT_WRITE | (selectors.EVENT_READ if self._waiting else 0)
@@ -252,17 +250,24 @@ class VirtualPoller:
     def __init__(self, clock: VirtualClock) -> None:
         self._clock = clock
         self._files: dict[VirtualSocket, tuple[int, Callable[[], None]]] = {}
+        # of those the ones that may be ready: while a service is away hundreds of its clients wait
+        self._stirred: dict[VirtualSocket, None] = {}
         self._changed = threading.Condition()
         self._was_woken = False
 
     def add(self, file: VirtualSocket, callback: Callable[[], None], events: int) -> None:
         self.remove(file)
-        self._files[file] = events, callback
-        file.wakers.append(self.wake)
+        self._files[file], self._stirred[file] = (events, callback), None
+        file.wakers.append(self._stir)
 
     def remove(self, file: VirtualSocket) -> None:
         if self._files.pop(file, None) is not None:
-            file.wakers.remove(self.wake)
+            self._stirred.pop(file, None)
+            file.wakers.remove(self._stir)
+
+    def _stir(self, file: VirtualSocket) -> None:
+        self._stirred[file] = None
+        self.wake()
 
     def has(self, file: VirtualSocket, callback: Callable[[], None]) -> bool:
         return self._files.get(file, (0, None))[1] is callback
@@ -271,7 +276,8 @@ class VirtualPoller:
         end = None if seconds is None else self._clock.now() + seconds
         with self._changed:
             while True:
-                ready = [(file, callback) for file, (events, callback) in self._files.items() if file.ready() & events]
+                self._stirred = {file: None for file in self._stirred if file.ready() & self._files[file][0]}
+                ready = [(file, self._files[file][1]) for file in self._stirred]
                 left = None if end is None else end - self._clock.now()
                 if ready or self._was_woken or (left is not None and left <= 0):
                     self._was_woken = False

@@ -9,7 +9,6 @@ specification 1.2, 2.7 "Split Virtqueues".
 
 from __future__ import annotations
 
-import contextlib
 import mmap
 import os
 import socket
@@ -38,6 +37,7 @@ _PROTOCOL_FEATURES = 1 << 3 | 1 << 5 | 1 << 9 | 1 << 14
 _DESCRIPTOR = struct.Struct("<QIHH")  # address, length, flags, next
 _NEXT, _WRITABLE, _INDIRECT = 1, 2, 4
 _NO_INTERRUPT = 1
+_ANSWERS_WITHIN = struct.pack("ll", 1, 0)  # struct timeval: 1 s
 _SILENT = frozenset((_SET_OWNER, _RESET_OWNER, _SET_VRING_KICK, _SET_VRING_CALL, _SET_VRING_ERR, _SET_CONFIG))
 
 #: A buffer of a chain: where in the memory, how many bytes, whether it is ours to write to.
@@ -77,7 +77,7 @@ class Device:
         self._offset = 0  # from an address of the guest to one in ``memory``
         self._connection: socket.socket | None = None
         self._backend: socket.socket | None = None
-        self._is_asking = self._is_set_up = False
+        self._is_set_up = False
         self._rest, self._descriptors = b"", list[int]()
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._listener.bind(str(path))
@@ -174,8 +174,6 @@ class Device:
         self.calendar.unwatch(self._connection)
         self._connection.close()
         if self._backend is not None:
-            if self._is_asking:
-                self.calendar.unwatch(self._backend)
             self._backend.close()
         if self.memory is not None:
             self.memory.close()
@@ -270,6 +268,9 @@ class Device:
             ring.descriptors, ring.used, ring.available = descriptors + offset, used + offset, available + offset
         elif request == _SET_BACKEND_REQ_FD:
             self._backend = socket.socket(fileno=self._descriptors.pop(0))
+            # not Python's own timeout, which is one more system call for each interrupt
+            self._backend.setblocking(True)
+            self._backend.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _ANSWERS_WITHIN)
         elif request in _SILENT:  # eventfds: kicks and calls are messages
             while self._descriptors:
                 os.close(self._descriptors.pop())
@@ -292,26 +293,25 @@ class Device:
 
     def _ask(self, request: int, payload: bytes) -> None:
         """Sends the kernel a message of ours, and waits until it has taken it."""
-        backend = self._backend
-        if backend is None:
-            return
-        with self.calendar.met(self.machine):
-            self._tell(backend, _HEADER.pack(request, _VERSION | _NEEDS_REPLY, len(payload)) + payload)
+        if self._backend is not None:
+            message = _HEADER.pack(request, _VERSION | _NEEDS_REPLY, len(payload)) + payload
+            self.calendar.meet(self.machine, lambda: self._tell(message))
 
-    def _tell(self, backend: socket.socket, message: bytes) -> None:
+    def _tell(self, message: bytes) -> None:
         try:
-            backend.sendall(message)
+            self._backend.sendall(message)
         except ConnectionError:
             return  # it just ended; the end of its connection is heard next
-        heard: list[bool] = []
+        if not self._was_taken():
+            self.calendar.serve(self._was_taken, f"the guest at {self.name}")
 
-        def hear() -> None:
-            with contextlib.suppress(ConnectionError):
-                backend.recv(4096)
-            heard.append(True)
-        self.calendar.watch(backend, hear)
-        self._is_asking = True
-        self.calendar.serve(lambda: bool(heard) or self._backend is not backend, f"the guest at {self.name}")
-        self._is_asking = False
-        if self._backend is backend:
-            self.calendar.unwatch(backend)
+    def _was_taken(self) -> bool:
+        """Whether the kernel has answered, within ``_ANSWERS_WITHIN``; or never will."""
+        try:
+            if self._backend is not None:
+                self._backend.recv(4096)
+        except BlockingIOError:
+            return False
+        except ConnectionError:
+            pass
+        return True

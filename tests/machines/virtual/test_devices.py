@@ -7,6 +7,7 @@ import struct
 import pytest
 
 from fenceline.core.errors import MachineError
+from fenceline.machines.virtual.calendar import NOW_WORD
 from fenceline.machines.virtual.console import Console
 from fenceline.machines.virtual.disk import CACHE, SECTOR, Disk, Medium
 from fenceline.machines.virtual.frames import NO_HEADER, Frame
@@ -158,6 +159,23 @@ def test_a_frame_goes_from_a_guest_to_the_switch_and_back(calendar, tmp_path):
     assert [length for _, length in guest.used(0)] == [512, 12 + len(back) - 512]
     got = guest.get(guest.at(1), 512) + guest.get(guest.at(2), 12 + len(back) - 512)
     assert got[12:] == back and struct.unpack_from("<H", got, 10)[0] == 2
+    card.close()
+    guest.close()
+
+
+def test_what_a_guest_sends_ahead_of_the_world_is_lost_if_its_power_goes_before(calendar, tmp_path):
+    switch, seen = Switch(calendar, "lan"), []
+    switch.taps.append(lambda port, sent: seen.append(calendar.now))
+    card = NetworkCard(calendar, "node-1.lan", tmp_path / "card", switch, MAC)
+    guest = Frontend(card, 2)
+    guest.put(guest.at(0), NO_HEADER + frame(MAC, OTHER))
+    for ahead in (400, 900):
+        calendar._words[NOW_WORD] = ahead
+        guest.offer(1, (guest.at(0), 64, False))
+    calendar._words[NOW_WORD] = 0
+    calendar.at(500, card.unplug)
+    calendar.run_until(1_000_000)
+    assert seen == [400]
     card.close()
     guest.close()
 

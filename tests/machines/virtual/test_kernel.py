@@ -15,7 +15,7 @@ from fenceline.guest.seed import Seed
 from fenceline.machines.image import find_image
 from fenceline.machines.virtual.build import find_kernel
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.clock import EPOCH
+from fenceline.machines.virtual.clock import EPOCH, STRETCH
 from fenceline.machines.virtual.console import Console
 from fenceline.machines.virtual.disk import Disk, Medium
 from fenceline.machines.virtual.machine import Kernel
@@ -48,7 +48,7 @@ class World:
     def __init__(self, folder: Path, script: str, seed: int = 1, work: Work = PROFILES["free"]) -> None:
         folder.mkdir()
         self.calendar = Calendar(folder / "clock", EPOCH)
-        self.calendar.lookahead = LATENCY - 1
+        self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
         self.said: list[tuple[int, str]] = []
         self.kernels = []
         switch, image = Switch(self.calendar, "lan"), find_image()
@@ -174,3 +174,54 @@ def test_a_fork_has_its_price(folder):
     free = took("a", PROFILES["free"])
     # ten, and that of the last look at the time
     assert took("b", replace(PROFILES["free"], fork=3_000_000)) - free == pytest.approx(33_000_000, rel=0.05)
+
+
+def test_the_processor_s_counter_is_the_world_s(folder):
+    # rdtsc; shl rdx, 32; or rax, rdx; ret
+    script = """python3 - <<'END'
+import ctypes, mmap, time
+code = mmap.mmap(-1, 4096, prot=7)
+code.write(bytes.fromhex("0f31 48c1e220 4809d0 c3"))
+counter = ctypes.CFUNCTYPE(ctypes.c_uint64)(ctypes.addressof(ctypes.c_char.from_buffer(code)))
+first = counter()
+time.sleep(2)
+print("counted", first, counter() - first, "the end")
+END
+"""
+
+    def counted(name):
+        world = World(folder / name, script)
+        try:
+            world.until("the end", 30)
+            return re.search(r"counted (\d+) (\d+)", "".join(text for _, text in world.said)).groups()
+        finally:
+            world.close()
+    first, passed = counted("a")
+    assert 2 * SECOND <= int(passed) < 2.1 * SECOND
+    assert counted("b") == (first, passed)
+
+
+def test_memory_that_is_locked_is_zeros_and_takes_none_of_the_host_s(folder):
+    script = """python3 -u - <<'END'
+import ctypes, mmap, time
+used = b"x" * (20 << 20)
+del used
+print("before")
+time.sleep(1)
+assert ctypes.CDLL(None).mlockall(2) == 0  # MCL_FUTURE
+locked = mmap.mmap(-1, 100 << 20, flags=mmap.MAP_PRIVATE)
+print("locked")
+time.sleep(1)
+print("others", locked.find(b"x"), "the end")
+END
+"""
+    world = World(folder / "a", script)
+    try:
+        memory = max(Path(f"/proc/{world.kernels[0].pid}/fd").iterdir(), key=lambda path: path.stat().st_size)
+        world.until("before", 30)
+        before = memory.stat().st_blocks * 512
+        world.until("locked", 30)
+        assert memory.stat().st_blocks * 512 < before + (20 << 20)
+        world.until("others -1 the end", 30)
+    finally:
+        world.close()
