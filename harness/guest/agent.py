@@ -15,7 +15,8 @@ Use: agent.py [CONFIG], a JSON file (default /etc/fenceline/agent.json):
 Without a "device" it takes the serial line that the machine's driver gives it.
 
 Pushed by the kernel or by Corosync: mounts, addresses, quorum, DRBD's states. Polled: ports and, on the
-target, keys of persistent reservations (100 ms), log files and DRBD's count of blocks out of sync (250 ms).
+target, keys of persistent reservations (100 ms), log files and DRBD's count of blocks out of sync (250 ms). Where the
+kernel tells that its listeners have changed, ports are looked at only then.
 """
 
 import contextlib
@@ -33,6 +34,7 @@ import tty
 from collections import deque
 
 CONFIG = "/etc/fenceline/agent.json"
+LISTENERS = "/sys/kernel/tcp_listeners"  # of the kernel of machines in virtual time: its patch 0017
 TICK = 0.250  # s
 PORT_POLL = 0.100  # s
 LOG_LINES_PER_S = 200
@@ -271,6 +273,10 @@ class Agent:
         self._netlink.bind((0, RTMGRP_IPV4_IFADDR))
         self._poll.register(self._netlink, select.POLLIN)
         self._diag = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 4)  # NETLINK_SOCK_DIAG
+        self._listeners, self._ports_stirred = None, True
+        with contextlib.suppress(FileNotFoundError):
+            self._listeners = os.open(LISTENERS, os.O_RDONLY)
+            self._poll.register(self._listeners, select.POLLPRI)
         if config.get("membership"):
             from membership import watch
             watch(config["membership"], self._quorum_from_thread).start()
@@ -312,7 +318,6 @@ class Agent:
     def run(self):
         """Watches for ever."""
         self.begin()
-        polls = self.ports or self.keys["disks"]
         next_tick = next_ports = time.monotonic()
         while True:
             self.out.flush()
@@ -325,10 +330,14 @@ class Agent:
             else:
                 with contextlib.suppress(KeyError):
                     self._poll.unregister(self.out.fd)
+            polls = self.ports and self._ports_stirred or self.keys["disks"]
             due = min(next_tick, next_ports) if polls else next_tick
             self._look(self._poll.poll(max(0.0, (due - time.monotonic()) * 1000)))
             now = time.monotonic()
-            if polls and now >= next_ports:
+            if not polls:
+                # not at once: `nginx -t` and its like listen for a moment, and serve nobody
+                next_ports = now + PORT_POLL / 2
+            elif now >= next_ports:
                 self.look_at_ports()
                 self.look_at_keys()
                 next_ports = now + PORT_POLL
@@ -345,6 +354,9 @@ class Agent:
                 self.look_at_mounts()
             elif fd == self._netlink.fileno():
                 self._look_at_addresses()
+            elif fd == self._listeners:
+                os.pread(fd, 1, 0)  # sysfs tells of it until it is read
+                self._ports_stirred = True
             elif fd == self._wake_in:
                 with contextlib.suppress(BlockingIOError):
                     os.read(self._wake_in, 4096)
@@ -428,6 +440,7 @@ class Agent:
     def look_at_ports(self):
         if not self.ports:
             return
+        self._ports_stirred = self._listeners is None
         now = self._who_listens()
         if self.listening is not None:
             # what came until then is told first: so an address or a mount that is told after a port came after it

@@ -34,8 +34,8 @@ class HostObserver:
         self._task: Task | None = None
 
     def start(self) -> None:
-        """Begins to look. May be repeated."""
-        if self._task is None:
+        """Begins to look, unless the machines' time is one in which the host has no part. May be repeated."""
+        if self._task is None and not self._log.clock.is_repeatable:
             stopping = self._stopping = Flag(self._log.clock)
             self._task = Task(self._log.clock, lambda: self._main(stopping), "fenceline-host")
 

@@ -100,6 +100,8 @@ class ObserverLoop:
 
     def late_ns(self) -> int:
         """In a callback: how long (ns) ago at most the file that it is called for became ready."""
+        if self.clock.is_repeatable:  # no time passes while we work
+            return 0
         return max(0, self.clock.now_ns() - self._ready_ns)
 
     def stop(self) -> None:
@@ -149,7 +151,8 @@ class ObserverLoop:
             with self.fabric.entered() if self.fabric is not None else contextlib.nullcontext():
                 entered.append(None)
                 ready.set()
-                self.every(_PULSE, lambda: None)
+                if not self.clock.is_repeatable:  # such a clock waits for us
+                    self.every(_PULSE, lambda: None)
                 while not self._stopping:
                     self._turn()
         except Exception as error:

@@ -6,6 +6,7 @@ import errno
 import json
 import os
 import pty
+import select
 import shlex
 import shutil
 import socket
@@ -230,6 +231,18 @@ def test_what_came_while_it_looked_at_the_ports_is_told_before_them(pipe, monkey
     made._ask_for_addresses()
     made.look_at_ports()
     assert [json.loads(line)["kind"] for line in made.out._lines] == ["address", "listen"]
+
+
+def test_where_the_kernel_tells_of_its_listeners_ports_are_looked_at_only_then(pipe, monkeypatch, tmp_path):
+    monkeypatch.setattr(agent, "LISTENERS", str(tmp_path / "listeners"))
+    untold = agent.Agent({"ports": [1]}, pipe[1])
+    (tmp_path / "listeners").touch()
+    told = agent.Agent({"ports": [1]}, pipe[1])
+    for made in (untold, told):
+        made.look_at_ports()
+    assert untold._ports_stirred and not told._ports_stirred
+    told._look([(told._listeners, select.POLLPRI)])
+    assert told._ports_stirred
 
 
 class Whole:
