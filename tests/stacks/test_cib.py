@@ -42,7 +42,8 @@ def test_every_id_is_there_once_and_every_reference_leads_somewhere(name):
     assert len(ids) == len(set(ids))
     resources = {one.get("id") for one in root.find("configuration/resources").iter()}
     for place in root.iter("rsc_location"):
-        assert place.get("rsc") in resources and place.get("node") in topology.service_nodes
+        assert place.get("rsc") in resources
+        assert place.get("node") in topology.service_nodes or place.find("rule/expression") is not None
     for constraint in (*root.iter("rsc_order"), *root.iter("rsc_colocation")):
         assert {constraint.get(key) for key in ("first", "then", "rsc", "with-rsc")} - {None} <= resources
 
@@ -75,6 +76,12 @@ def test_a_fencing_device_per_node_that_never_runs_on_its_own_node(web):
         assert found["lanplus"] == "1" and found.get("pcmk_delay_base") == delay
         assert locations(root, f"fence-{node}") == {node: "-INFINITY"}
         assert device.findall("operations/op") == []
+
+
+@pytest.mark.parametrize(("name", "unprobed"), [("web-iscsi-3", 0), ("web-16", 16)])
+def test_of_many_members_the_fencing_devices_alone_are_not_probed(name, unprobed):
+    never = cib(load_topology(name)).findall(".//rsc_location[@resource-discovery='never']")
+    assert [(one.get("rsc")[:6], one.find("rule").get("score")) for one in never] == [("fence-", "0")] * unprobed
 
 
 def test_a_watched_fencing_device():

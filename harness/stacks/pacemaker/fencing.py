@@ -16,6 +16,9 @@ from fenceline.stacks.pacemaker.elements import attributes, location, operation
 
 _PILL, _KEYS = "fence-sbd", "fence-scsi"
 _LOOK = 60.0  # s that a look at a unit may take
+#: With more members than this a node's devices are not probed. Each would be on each member, and each result is written
+#: into every member's CIB: for 32 of them that is half an hour of CPU time. Nobody but the cluster can start one.
+_PROBED_UP_TO = 8
 
 
 def add_devices(resources: ET.Element, constraints: ET.Element, topology: Topology, password: str) -> None:
@@ -25,6 +28,8 @@ def add_devices(resources: ET.Element, constraints: ET.Element, topology: Topolo
         for name, agent, parameters in _devices(topology, node, password):
             _device(resources, topology, name, agent, parameters)
             location(constraints, name, node, "-INFINITY")
+            if len(topology.cluster_nodes) > _PROBED_UP_TO:
+                _never_probed(constraints, name)
     if SBD in fencing.devices and fencing.sbd.luns:
         _device(resources, topology, _PILL, "external/sbd",
                 {"sbd_device": sbd.devices(topology), **_of_all(topology, SBD)})
@@ -35,6 +40,13 @@ def add_devices(resources: ET.Element, constraints: ET.Element, topology: Topolo
             "pcmk_reboot_action": "off", **_of_all(topology, SCSI)})
         # who has lost its key gets one again when it joins, before it starts anything
         attributes(device, "meta_attributes", f"{_KEYS}-meta", {"provides": "unfencing"})
+
+
+def _never_probed(constraints: ET.Element, name: str) -> None:
+    told = ET.SubElement(constraints, "rsc_location",
+                         {"id": f"{name}-unprobed", "rsc": name, "resource-discovery": "never"})
+    rule = ET.SubElement(told, "rule", {"id": f"{name}-unprobed-rule", "score": "0"})
+    ET.SubElement(rule, "expression", {"id": f"{name}-unprobed-all", "attribute": "#uname", "operation": "defined"})
 
 
 def add_levels(configuration: ET.Element, topology: Topology) -> None:

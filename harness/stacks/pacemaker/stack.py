@@ -25,6 +25,12 @@ from fenceline.stacks.state import ClusterState
 #: crm_resource's exit status where it is to choose one, and finds several (CRM_EX_MULTIPLE of crm_exit_t).
 _SEVERAL = 109
 LOGS = ("/var/log/corosync/corosync.log", "/var/log/pacemaker/pacemaker.log")
+_IS_NEW = "/run/fenceline-new-member"
+#: Only while a cluster is built, and for half a minute at most. With Pacemaker's messages waiting for their first
+#: membership Corosync spins, for seconds on one CPU; whoever is DC then before his own attribute manager is there, as
+#: our short dc-deadtime lets him, leaves for good (Pacemaker 2.1.5).
+_AWAIT_FIRST_QUORUM = (f"[ ! -e {_IS_NEW} ] || "
+                       "for try in $(seq 120); do corosync-quorumtool -s >/dev/null 2>&1 && break; sleep 0.25; done")
 
 
 class PacemakerStack(SessionStack):
@@ -57,7 +63,8 @@ class PacemakerStack(SessionStack):
         # only where there is none: a rebooted node keeps what the cluster has decided since
         seed.setup += ["mkdir -p /var/log/corosync /var/log/pacemaker /var/lib/nginx /var/log/nginx",
                        "C=/var/lib/pacemaker/cib; [ -e $C/cib.xml ] || "
-                       "install -o hacluster -g haclient -m 600 /etc/fenceline/cib.xml $C/cib.xml"]
+                       "{ install -o hacluster -g haclient -m 600 /etc/fenceline/cib.xml $C/cib.xml; "
+                       f": >{_IS_NEW}; }}"]
         if SBD in self.topology.fencing.devices:
             sbd.seed_member(self.topology, node, seed)
         elif self.topology.stack.start == "boot":
@@ -66,6 +73,8 @@ class PacemakerStack(SessionStack):
             return
         if self.topology.stack.quorum.policy == "qdevice":
             seed.late.append("systemctl start corosync-qdevice.service")
+        if self.topology.stack.quorum.wait_for_all:
+            seed.late.append(_AWAIT_FIRST_QUORUM)
         # Pacemaker finds its disk at the first try only if the login is done: late
         seed.late.append("systemctl start pacemaker.service")
 
