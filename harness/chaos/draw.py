@@ -227,7 +227,7 @@ class Repertoire:
 
     def _moving(self, parameters: dict[str, Any], cls: type) -> dict[str, Any]:
         """``parameters`` with the node that serves then in the place of one that could."""
-        if self.topology.services[self.service].active == "all":
+        if self.topology.services[self.service].active == "all" or getattr(cls, "spares_serving", False):
             return parameters
         nodes = self.topology.preferred_nodes(self.service)
         for name, kind in types_of(cls).items():

@@ -162,6 +162,14 @@ def test_whoever_serves_then_is_weighed_as_everybody(web):
     assert [sorted(cost.lost) for cost in repertoire.taken(action, 60).costs] == [["rs-01"], ["rs-02"]]
 
 
+def test_a_service_is_never_moved_to_whoever_serves_it_then(web):
+    """Seen: three of nine hours of a soak proved nothing."""
+    repertoire = Repertoire(web, Profile(ground="any", faults={"move": 1, "ban": 1}, moving=1))
+    drawn = {(action.fault, action.parameters["node"]) for seed in range(20)
+             for action in repertoire.draw(seed, 60).actions}
+    assert drawn == {("move", "rs-01"), ("move", "rs-02"), ("ban", SERVES_NOW)}
+
+
 def test_what_waits_for_a_moment_is_in_force_all_the_time(web):
     action = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "after": "fencing starts",
                                     "for": 5})
