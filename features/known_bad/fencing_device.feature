@@ -24,6 +24,7 @@ Feature: Fencing devices that should not have been bought
   Scenario: A device that loses its power with its node, and no second way
     Given the topology "web-iscsi" is up and "web" is answering
     And the promise "liveness at the end" is expected to break
+    And the promise "lost member is fenced" may break, too
     And the fencing device of the active node loses its power with its node
     When the power of the active node is cut
     Then "web" stops answering within 5 seconds
