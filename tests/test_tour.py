@@ -19,5 +19,5 @@ def test_the_tour_has_one_of_each():
             for scenario in get_feature(str(path.parent), path.name).scenarios.values() if "tour" in scenario.tags]
     topologies = [topology_of(steps) for steps in tour]
     assert {topology.stack.kind for topology in topologies} == set(STACKS)
-    assert {kind.name for topology in topologies for kind in kinds_in(topology)} == {kind.name for kind in storage_kinds()}
+    assert {kind for topology in topologies for kind in kinds_in(topology)} == set(storage_kinds())
     assert {family(name) for steps in tour for name in faults_of(steps, known_contexts())} == set(families())
