@@ -32,12 +32,18 @@ FIGURES = ("formed s", "real s", "CPU s", "CPU s / s idle", "machine MiB", "coro
 
 
 def with_members(count: int) -> Topology:
-    """``web-iscsi`` with ``count`` members, and the token that Corosync has for so many."""
+    """``web-iscsi`` with ``count`` members, and the token that Corosync has for so many, up to sixteen."""
     raw = load_topology("web-iscsi").model_dump(mode="json", exclude_unset=True)
+    if count > 8:  # as in web-16.yaml, which says why; a /24 has room for 16
+        raw["stack"]["join"], raw["fencing"]["delay"] = 0.5, {}
+        for number, network in enumerate(raw["networks"].values()):
+            network["subnet"] = f"10.77.{2 * number}.0/23"
+        raw["services"]["web"]["group"][1]["address"] = "10.77.2.244"
+        raw["services"]["web"]["failover_budget"] = 120
     members = [f"rs-{number:02d}" for number in range(1, count + 1)]
     others = {name: node for name, node in raw["nodes"].items() if node.get("role", "cluster") != "cluster"}
     raw["name"], raw["nodes"] = f"web-{count}", dict.fromkeys(members, {}) | others
-    raw["stack"] |= {"token": 3.0 + 0.65 * (count - 2)} | (
+    raw["stack"] |= {"token": min(12.0, 3.0 + 0.65 * (count - 2))} | (
         {} if count == 2 else {"quorum": {"policy": "majority"}})
     raw["services"]["web"]["domain"]["nodes"] = members[:4]
     return parse_topology(raw, "benchmarks/sizes.py")
@@ -59,15 +65,14 @@ def measure(count: int, idle: float) -> tuple[float, ...]:
             taken = [_resident(cluster.machines[node].pid) for node in topology.cluster_nodes]
         finally:
             cluster.down()
-    (_, virtual, real, guests, own), (_, _, _, idle_guests, idle_own) = run.parts
+    (_, virtual, real, guests, own, _), (_, _, _, idle_guests, idle_own, _) = run.parts
     return (virtual, real, guests + own, (idle_guests + idle_own) / idle, statistics.median(taken),
             *(statistics.median(one) for one in zip(*inside, strict=True)))
 
 
 def _resident(pid: int) -> float:
-    """MiB of the host that the machine ``pid`` takes: its kernel's process has all of the guest's memory."""
-    line = next(line for line in Path(f"/proc/{pid}/status").read_text().splitlines() if line.startswith("VmRSS:"))
-    return int(line.split()[1]) / _MIB
+    """MiB of the host that the memory of the machine ``pid`` takes: a file with holes, the largest that it has open."""
+    return max(path.stat().st_blocks for path in Path(f"/proc/{pid}/fd").iterdir()) * 512 / 2**20
 
 
 def main() -> int:

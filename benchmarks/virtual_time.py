@@ -4,8 +4,9 @@
 
 Power-on until the cluster is whole, ``--idle`` seconds in which nothing happens, and a power cut of the node that
 serves until a client has its answer again: virtual and real seconds, and those of CPU that the guests and the harness
-took. With more than one run each is compared with the first: the calendar's steps and their digest, and the event log.
-Exit status 1 if they differ.
+took, and the share of all that went into the world and its devices: the harness without its observers. With more than
+one run each is compared with the first: the calendar's steps and their digest, and the event log. Exit status 1 if they
+differ.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.progress import Progress
 from fenceline.faults import FaultControl
 from fenceline.machines.drivers import make_clock
+from fenceline.machines.virtual.calendar import Calendar
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 
@@ -36,8 +38,21 @@ _TICKS = os.sysconf("SC_CLK_TCK")
 class Run:
     """One run's figures: a line for each part, and what two runs must have in common."""
 
-    parts: list[tuple[str, float, float, float, float]] = field(default_factory=list)
+    parts: list[tuple[str, float, float, float, float, float]] = field(default_factory=list)
     same: tuple = ()
+    world_cpu: float = 0.0  # s, so far
+
+    def count_steps_of(self, calendar: Calendar) -> None:
+        """What the world and its devices do, they do in the calendar's steps."""
+        step = calendar.step
+
+        def timed() -> bool:
+            begun = time.thread_time()
+            try:
+                return step()
+            finally:
+                self.world_cpu += time.thread_time() - begun
+        calendar.step = timed
 
 
 def guests_cpu(cluster: Cluster) -> Counter[int]:
@@ -57,10 +72,11 @@ def guests_cpu(cluster: Cluster) -> Counter[int]:
 def part(run: Run, cluster: Cluster, name: str) -> Iterator[None]:
     """Measures a part. The guests' CPU seconds are those of machines that are on at both ends."""
     clock, guests, own = cluster.clock, guests_cpu(cluster), time.process_time()
-    virtual, real = clock.now(), time.monotonic()
+    virtual, real, world = clock.now(), time.monotonic(), run.world_cpu
     yield
     taken = sum(seconds - guests[pid] for pid, seconds in guests_cpu(cluster).items())
-    run.parts.append((name, clock.now() - virtual, time.monotonic() - real, taken, time.process_time() - own))
+    run.parts.append((name, clock.now() - virtual, time.monotonic() - real, taken, time.process_time() - own,
+                      run.world_cpu - world))
 
 
 def measure(topology_name: str, seed: int, idle: float) -> Run:
@@ -70,6 +86,7 @@ def measure(topology_name: str, seed: int, idle: float) -> Run:
         log = EventLog(Path(folder) / "events.jsonl", make_clock("virtual", seed=seed))
         cluster = Cluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
         cluster.faults = FaultControl(cluster)
+        run.count_steps_of(log.clock.calendar)
         try:
             with part(run, cluster, "power-on until whole"):
                 cluster.up()
@@ -101,9 +118,9 @@ def main() -> int:
     runs = []
     for _ in range(options.runs):
         runs.append(measure(options.topology, options.seed, options.idle))
-        print(f"{'':28}{'virtual s':>10}{'real s':>9}{'guests CPU s':>14}{'harness CPU s':>15}")
-        for name, *figures in runs[-1].parts:
-            print(f"{name:28}{figures[0]:10.3f}{figures[1]:9.2f}{figures[2]:14.2f}{figures[3]:15.2f}")
+        print(f"{'':28}{'virtual s':>10}{'real s':>9}{'guests CPU s':>14}{'harness CPU s':>15}{'world':>7}")
+        for name, virtual, real, guests, own, world in runs[-1].parts:
+            print(f"{name:28}{virtual:10.3f}{real:9.2f}{guests:14.2f}{own:15.2f}{world / (guests + own):7.0%}")
         print("steps {}, digest {}, event log {}".format(*runs[-1].same), flush=True)
     differ = [number for number, run in enumerate(runs, 1) if run.same != runs[0].same]
     if len(runs) > 1:
