@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from pytest_bdd.feature import get_feature
 
-from fenceline.chaos.profile import families, family
+from fenceline.chaos.profile import family
 from fenceline.core.places import shipped
 from fenceline.core.registry import modules
+from fenceline.faults import FAULTS
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import kinds_in, storage_kinds
 from fenceline.scenario.features import known_contexts
@@ -20,4 +21,5 @@ def test_the_tour_has_one_of_each():
     topologies = [topology_of(steps) for steps in tour]
     assert {topology.stack.kind for topology in topologies} == set(STACKS)
     assert {kind for topology in topologies for kind in kinds_in(topology)} == set(storage_kinds())
-    assert {family(name) for steps in tour for name in faults_of(steps, known_contexts())} == set(families())
+    assert {family(name) for steps in tour for name in faults_of(steps, known_contexts())} == {
+        family(name) for name, fault in FAULTS.items() if fault.__module__.startswith("fenceline.")}
