@@ -14,8 +14,10 @@ def code_key() -> str:
     """A hash over the package's own code and data: twelve hexadecimal digits."""
     digest = hashlib.sha256()
     package = Path(__file__).resolve().parents[1]
-    for folder in (package, shipped("steps"), shipped("reports"), shipped("topologies")):
-        for path in sorted(folder.rglob("*")):
+    # in a checkout what runs leave lies below reports/, and each of them has a topology
+    for folder, pattern in ((package, "**/*"), (shipped("steps"), "**/*"), (shipped("reports"), "*"),
+                            (shipped("topologies"), "**/*")):
+        for path in sorted(folder.glob(pattern)):
             if path.suffix in _SUFFIXES and path.is_file():
                 digest.update(str(path.relative_to(folder)).encode() + b"\0" + path.read_bytes())
     return digest.hexdigest()[:12]
