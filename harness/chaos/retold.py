@@ -5,9 +5,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from fenceline.chaos.schedule import Action, Schedule, ScheduleError
 from fenceline.core.clock import SECOND
@@ -15,12 +13,11 @@ from fenceline.faults import FAULTS
 from fenceline.judge.faultlog import FaultRecord, fault_records
 from fenceline.judge.history import build_history
 from fenceline.judge.verdict import load_run
-from fenceline.model.event import Event
-from fenceline.model.topology import Topology
 
 
 def schedule_of_run(folder: Path) -> Schedule:
-    """The schedule of the scenario that was played in the run ``folder``.
+    """The schedule of the scenario that was played in the run ``folder``; it lasts until that had settled. What its
+    steps did otherwise than by a fault is not in it.
 
     Raises:
         ScheduleError: it is no run, its cluster never was ready, or no fault was injected.
@@ -32,28 +29,18 @@ def schedule_of_run(folder: Path) -> Schedule:
     except (OSError, ValueError) as error:
         raise ScheduleError(f"{folder}: neither a schedule nor a run is in it: name a schedule's file, or the run "
                             "folder of an episode or of a scenario") from error
-    given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}
-    return retold(events, topology, str(folder), **given, seed=facts["seed"],
-                  driver=facts.get("driver_used", facts["driver"]))
-
-
-def retold(events: Sequence[Event], played_on: Topology, origin: str, **fields: Any) -> Schedule:
-    """The schedule, with further ``fields``, of what ``events`` tell of a cluster; it lasts until the scenario had
-    settled. What its steps did otherwise than by a fault is not in it. ``origin`` names the run in errors.
-
-    Raises:
-        ScheduleError: the cluster never was ready, or no fault was injected.
-    """
     ready = next((event for event in events if event.kind == "ready"), None)
     if ready is None:
-        raise ScheduleError(f"{origin}: its cluster never was ready: there is no course to play again")
+        raise ScheduleError(f"{folder}: its cluster never was ready: there is no course to play again")
     # what is healed from then on is not the scenario's doing: every run ends so
     end_ns = next((event.t_ns for event in events if event.kind == "healing"), events[-1].t_ns)
-    actions = tuple(_action(record, ready.t_ns, end_ns) for record in fault_records(build_history(events, played_on))
+    actions = tuple(_action(record, ready.t_ns, end_ns) for record in fault_records(build_history(events, topology))
                     if record.name in FAULTS and record.injected_ns is not None)
     if not actions:
-        raise ScheduleError(f"{origin}: no fault was injected in it: there is nothing to play again")
-    return Schedule(**fields, service=ready.data["service"], length=math.ceil((end_ns - ready.t_ns) / SECOND),
+        raise ScheduleError(f"{folder}: no fault was injected in it: there is nothing to play again")
+    given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}
+    return Schedule(**given, service=ready.data["service"], seed=facts["seed"],
+                    driver=facts.get("driver_used", facts["driver"]), length=math.ceil((end_ns - ready.t_ns) / SECOND),
                     stays=True, actions=actions)
 
 

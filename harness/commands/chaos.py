@@ -172,6 +172,7 @@ def schedule_in(name: str) -> Schedule:
 
     Raises:
         ScheduleError: it is none of these.
+        ChaosError: it is a feature, which has to be played first.
     """
     from fenceline.chaos.retold import schedule_of_run
     from fenceline.chaos.schedule import SCHEDULE, load_schedule

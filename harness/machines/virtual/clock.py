@@ -34,7 +34,7 @@ class _Turn:
     def __init__(self, clock: VirtualClock, name: str) -> None:
         self.name = name
         self._clock = clock
-        self.go: queue.SimpleQueue[None] = queue.SimpleQueue()  # as a semaphore: Python's own is four times as slow
+        self.go: queue.SimpleQueue[None] = queue.SimpleQueue()  # as a semaphore: threading's is written in Python
         self.wait_number = 0
         self.is_waiting = False
         self.was_notified = False

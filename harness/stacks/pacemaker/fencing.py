@@ -17,7 +17,7 @@ from fenceline.stacks.pacemaker.elements import attributes, location, operation
 _PILL, _KEYS = "fence-sbd", "fence-scsi"
 _LOOK = 60.0  # s that a look at a unit may take
 #: With more members than this a node's devices are not probed. Each would be on each member, and each result is written
-#: into every member's CIB: for 32 of them that is half an hour of CPU time. Nobody but the cluster can start one.
+#: into every member's CIB: 32 of them had not answered after 22 minutes. Nobody but the cluster can start one.
 _PROBED_UP_TO = 8
 
 
