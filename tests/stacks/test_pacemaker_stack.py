@@ -198,7 +198,7 @@ def test_what_a_member_gets(stack):
     assert "add_header X-Node $hostname;" in seed.files["/etc/nginx/fenceline-web.conf"][0]
     assert "listen 80;" in seed.files["/etc/nginx/fenceline-web.conf"][0]
     assert seed.late[-1] == "systemctl start pacemaker.service"
-    assert "corosync-quorumtool" in seed.late[-2], "seen: a new cluster lost all its members as it formed"
+    assert "primary component" in seed.late[-2], "seen: a new cluster lost all its members as it formed"
     other = Seed()
     stack.seed_member("rs-02", other)
     assert other.files["/etc/corosync/authkey"] == seed.files["/etc/corosync/authkey"]

@@ -28,9 +28,10 @@ LOGS = ("/var/log/corosync/corosync.log", "/var/log/pacemaker/pacemaker.log")
 _IS_NEW = "/run/fenceline-new-member"
 #: Only while a cluster is built, and for half a minute at most. With Pacemaker's messages waiting for their first
 #: membership Corosync spins, for seconds on one CPU; whoever is DC then before his own attribute manager is there, as
-#: our short dc-deadtime lets him, leaves for good (Pacemaker 2.1.5).
-_AWAIT_FIRST_QUORUM = (f"[ ! -e {_IS_NEW} ] || "
-                       "for try in $(seq 120); do corosync-quorumtool -s >/dev/null 2>&1 && break; sleep 0.25; done")
+#: our short dc-deadtime lets him, leaves for good (Pacemaker 2.1.5). The words are those of exec/vsf_quorum.c in
+#: Corosync; to ask corosync-quorumtool again and again cost more than all else that a node did meanwhile.
+_AWAIT_FIRST_QUORUM = (f"[ ! -e {_IS_NEW} ] || timeout 30 bash -c 'grep -qm1 \"is within the primary component\" "
+                       f"< <(exec tail --pid=$$ -n +1 -F {LOGS[0]} 2>/dev/null)' || true")
 
 
 class PacemakerStack(SessionStack):
@@ -49,7 +50,8 @@ class PacemakerStack(SessionStack):
     def seed_member(self, node: str, seed: Seed) -> None:
         """Makes the node of ``seed`` a member that starts its cluster software at every boot."""
         its = own.text(self.topology, own.COROSYNC, self._bmc_password) if self.topology.stack.config else None
-        seed.add("/etc/corosync/corosync.conf", its or corosync_conf(self.topology))
+        conf = its or corosync_conf(self.topology)
+        seed.add("/etc/corosync/corosync.conf", conf)
         seed.add("/etc/corosync/authkey", self._authkey, 0o400)
         seed_authkey(self.topology, self._remote_authkey, seed)
         seed.add("/etc/fenceline/cib.xml", self._cib(), 0o600)
@@ -73,7 +75,7 @@ class PacemakerStack(SessionStack):
             return
         if self.topology.stack.quorum.policy == "qdevice":
             seed.late.append("systemctl start corosync-qdevice.service")
-        if self.topology.stack.quorum.wait_for_all:
+        if self.topology.stack.quorum.wait_for_all and LOGS[0] in conf:
             seed.late.append(_AWAIT_FIRST_QUORUM)
         # Pacemaker finds its disk at the first try only if the login is done: late
         seed.late.append("systemctl start pacemaker.service")
