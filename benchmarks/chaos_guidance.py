@@ -4,7 +4,7 @@ right moment, show.
 A model, no cluster: of ``web-iscsi`` it knows how a fail-over goes (detecting, fencing, taking over, degraded, and
 back) and in what state each action of a schedule hits. Its times are those of the shipped cluster on an idle host. What
 is planted is a rule over what was hit. So it says whether guidance leads to rare combinations; what real defects need,
-only real clusters say.
+only real clusters say: ``chaos_planted``.
 
     python benchmarks/chaos_guidance.py [REPEATS [EPISODES]]
 """
@@ -30,6 +30,7 @@ PHASES = (("detecting", 0.0), ("fencing", 1.2), ("taking over: filesystem", 2.2)
 BOOTS_S = 20.0
 LENGTH_S = 60.0
 NODES = ("rs-01", "rs-02")
+WAYS = ("blind", "pairs", "guided")
 
 
 @dataclass(frozen=True)
@@ -74,7 +75,8 @@ class Model:
             role = "serves" if target == serves else "stands by" if target in NODES else "other"
             hits.append(Hit(at, action.fault, state, role, running))
             course.append(state)
-            in_force.append((at + (action.lasts or 3.0), action.fault))
+            in_force.append((self._repertoire.taken(action, schedule.length).end if action.at is not None
+                             else at + (action.lasts or 3.0), action.fault))
             costs = self._repertoire.taken(action, schedule.length).costs
             loses = target in NODES and any(target in cost.lost | cost.victims for cost in costs)
             if loses and lost_at is None:
@@ -133,7 +135,7 @@ def needed(how: str, seed: int, episodes: int, repertoire: Repertoire, alone: di
         drawn = chance.below(2**32)
         schedule = guide.schedule(repertoire, drawn, LENGTH_S) if guide else repertoire.draw(drawn, LENGTH_S)
         if how == "pairs":
-            schedule = _pair(alone, repertoire, drawn, pairs[(number - 1) % len(pairs)])
+            schedule = pair_of([alone[name] for name in pairs[(number - 1) % len(pairs)]], repertoire, drawn, LENGTH_S)
         hits, course = model.play(schedule)
         if guide:
             guide.learn(schedule, [(one.state.partition(":")[0], one.fault, one.role, "+".join(sorted(one.in_force)))
@@ -144,14 +146,15 @@ def needed(how: str, seed: int, episodes: int, repertoire: Repertoire, alone: di
     return {name: found.get(name, episodes + 1) for name in DEFECTS}
 
 
-def _pair(alone: dict[str, Repertoire], whole: Repertoire, seed: int, pair: tuple[str, str]) -> Schedule:
-    """A schedule with these two faults, one shortly after the other."""
+def pair_of(pair: Sequence[Repertoire], whole: Repertoire, seed: int, length: float) -> Schedule:
+    """A schedule of ``length`` s as those of ``whole``, with a fault of each of ``pair``, one shortly after the
+    other."""
     chance, at, actions = Chance(seed, "pair"), 5.0, []
-    for name in pair:
-        drawn = [action for action in alone[name].draw(chance.below(2**32), LENGTH_S).actions if action.at is not None]
+    for alone in pair:
+        drawn = [action for action in alone.draw(chance.below(2**32), length).actions if action.at is not None]
         actions += [action.model_copy(update={"at": round(at, 1)}) for action in drawn[:1]]
         at += chance.between(0.5, 10.0)
-    return whole.draw(seed, LENGTH_S).with_actions(actions)
+    return whole.draw(seed, length).with_actions(actions)
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -160,21 +163,20 @@ def main(arguments: Sequence[str]) -> int:
     repertoire = Repertoire(load_topology("web-iscsi"), load_profile("everything"), title="everything")
     alone = {name: Repertoire(repertoire.topology, Profile(ground="any", faults={name: 1}))
              for name in repertoire.names}
-    ways = ("blind", "pairs", "guided")
-    found = {how: [needed(how, seed, episodes, repertoire, alone) for seed in range(repeats)] for how in ways}
+    found = {how: [needed(how, seed, episodes, repertoire, alone) for seed in range(repeats)] for how in WAYS}
     print(f"episodes until first shown, median (95 % interval) of {repeats}; > {episodes}: not shown\n")
-    print(f"| defect | {' | '.join(ways)} |\n|---|{'---|' * len(ways)}")
+    print(f"| defect | {' | '.join(WAYS)} |\n|---|{'---|' * len(WAYS)}")
 
     def told(values: list[int]) -> str:
         low, high = bootstrap(values)
         middle = statistics.median(values)
         return f"> {episodes}" if middle > episodes else f"{middle:.0f} ({low:.0f} to {high:.0f})"
     for name in DEFECTS:
-        print(f"| {name} | {' | '.join(told([one[name] for one in found[how]]) for how in ways)} |")
-    print(f"| all of them | {' | '.join(told([max(one.values()) for one in found[how]]) for how in ways)} |")
+        print(f"| {name} | {' | '.join(told([one[name] for one in found[how]]) for how in WAYS)} |")
+    print(f"| all of them | {' | '.join(told([max(one.values()) for one in found[how]]) for how in WAYS)} |")
     print(f"| of {len(DEFECTS)}, shown within {episodes} | " + " | ".join(
         f"{statistics.mean(sum(value <= episodes for value in one.values()) for one in found[how]):.1f}"
-        for how in ways) + " |")
+        for how in WAYS) + " |")
     return 0
 
 

@@ -12,7 +12,7 @@ from typing import Any
 from fenceline.chaos.chance import Chance
 from fenceline.chaos.moments import DELAYS, Moment, moments
 from fenceline.chaos.profile import Profile, family
-from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule, resolved, service_of, topology_key
+from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule, ends_after, resolved, service_of, topology_key
 from fenceline.chaos.sentence import Speaker
 from fenceline.chaos.states import State
 from fenceline.chaos.survive import Survival, Taken
@@ -33,6 +33,8 @@ _TRIES = 8
 _CHOICE = 12
 #: So many of what may be taken then (share) are put where a fail-over goes on, and so many wait for a moment of it.
 _INTO_FAILOVER, _AT_MOMENT = 0.35, 0.4
+#: So many times as much the first loss of a node is worth: all states but rest come only after one.
+_OPENS = 4.0
 #: So long (s) a fencing, and a take-over, are taken to go on; only for the guess of what will be hit.
 _FENCES_S, _TAKES_OVER_S = 1.5, 6.0
 #: By how much a number is changed from what its sample says.
@@ -59,8 +61,8 @@ class _Draft:
     action: Action
     taken: Taken
     hit: Hit
-    #: Whether it may cost the cluster a node, so that a service fails over.
-    loses: bool = False
+    #: The nodes that it may cost the cluster, so that a service fails over.
+    loses: frozenset[str] = frozenset()
 
 
 class Repertoire:
@@ -141,7 +143,9 @@ class Repertoire:
             return None
         if prefer is None:
             return fitting[0]
-        return chance.weighed(fitting, [max(1e-9, prefer(draft.hit)) for draft in fitting])
+        is_at_rest = not any(draft.loses for draft in found)
+        return chance.weighed(fitting, [max(1e-9, prefer(draft.hit)) * (_OPENS if is_at_rest and draft.loses else 1.0)
+                                        for draft in fitting])
 
     def _when(self, chance: Chance, found: Sequence[_Draft], now: float, length: float, guided: bool) -> dict[str, Any]:
         """When the next action is done: now, or at a moment; where rare states are looked for, also in the course of a
@@ -155,8 +159,11 @@ class Repertoire:
             if at < length:
                 return {"at": at}
         share = self.profile.anchored and (_AT_MOMENT if guided else self.profile.anchored)
-        if found and self._moments and chance.is_so(share):
-            return {"after": chance.one_of(self._moments).words, "delay": chance.one_of(DELAYS)}
+        # an action whose moment never comes is lost, however rare its state would have been
+        lost = frozenset().union(*(draft.loses for draft in found))
+        coming = [one for one in self._moments if not (guided and one.loss_of and lost.isdisjoint(one.loss_of))]
+        if found and coming and chance.is_so(share):
+            return {"after": chance.one_of(coming).words, "delay": chance.one_of(DELAYS)}
         return {"at": now}
 
     def _drafted(self, chance: Chance, found: Sequence[_Draft], now: float, length: float,
@@ -173,14 +180,16 @@ class Repertoire:
         seconds = min(chance.between(*self.profile.lasts), round(max(1.0, length - when.get("at", now)), 1))
         if ends_by_itself:
             fault = _with(fault, "seconds", seconds) or fault
+        stays = ends_after(fault) is None and self.profile.staying and chance.is_so(self.profile.staying)
         parameters = self._parameters(fault)
         moving = self._moving(parameters, type(fault))
         # a sentence may know no other node than the one that serves
-        if chance.is_so(self.profile.moving) or not self._is_said(name, parameters) and self._is_said(name, moving):
+        if chance.is_so(self.profile.moving) or getattr(fault, "on_serving", None) or (
+                not self._is_said(name, parameters) and self._is_said(name, moving)):
             parameters = moving
         try:
             action = Action.model_validate({"fault": name, "with": parameters, **when,
-                                            **({} if ends_by_itself else {"for": seconds})})
+                                            **({} if ends_by_itself or stays else {"for": seconds})})
             if SERVES_NOW in parameters.values() and any(misfit(one, self.topology) for one in self._faults(action)):
                 return None
             return self._draft_of(action, length, found)
@@ -189,8 +198,8 @@ class Repertoire:
 
     def _draft_of(self, action: Action, length: float, found: Sequence[_Draft]) -> _Draft:
         taken = self.taken(action, length)
-        loses = any((cost.lost | self._survival.victims(cost)) & set(self.topology.service_nodes)
-                    for cost in taken.costs)
+        cost = taken.costs[0]  # as long as the service is where it began
+        loses = (cost.lost | self._survival.victims(cost)) & set(self.topology.service_nodes)
         return _Draft(action, taken, self._hit(action, taken, found), loses)
 
     def _is_said(self, name: str, parameters: dict[str, Any]) -> bool:
@@ -227,7 +236,7 @@ class Repertoire:
 
     def _moving(self, parameters: dict[str, Any], cls: type) -> dict[str, Any]:
         """``parameters`` with the node that serves then in the place of one that could."""
-        if self.topology.services[self.service].active == "all" or getattr(cls, "spares_serving", False):
+        if self.topology.services[self.service].active == "all" or getattr(cls, "on_serving", None) is False:
             return parameters
         nodes = self.topology.preferred_nodes(self.service)
         for name, kind in types_of(cls).items():
@@ -248,7 +257,7 @@ class Repertoire:
         if action.at is None:
             return Taken(0.0, length, math.inf, costs, things, is_admin)
         seconds = action.lasts if action.lasts is not None else self._ends_after(action)
-        end = action.at + seconds
+        end = max(length, action.at) if seconds is None else action.at + seconds
         return Taken(action.at, end, self._survival.over(end, costs), costs, things, is_admin)
 
     def _faults(self, action: Action) -> list[Any]:
@@ -264,8 +273,8 @@ class Repertoire:
         who = self.topology.preferred_nodes(self.service) if moves else ("",)
         return [make_fault(action.fault, **resolved(action.fault, action.parameters, node_of(node))) for node in who]
 
-    def _ends_after(self, action: Action) -> float:
-        return max((lasts(fault) or 0.0 for fault in self._faults(action)), default=0.0)
+    def _ends_after(self, action: Action) -> float | None:
+        return ends_after(self._faults(action)[0])  # whomever it hits
 
     def _takes_of(self, action: Action) -> tuple[tuple, frozenset]:
         key = f"{action.fault} {action.parameters}"

@@ -14,12 +14,12 @@ from typing import Any
 
 from fenceline.chaos.draw import Repertoire
 from fenceline.chaos.profile import PROFILES, load_profile
-from fenceline.chaos.schedule import SCHEDULE, SERVES_NOW, Action, Schedule, dump_schedule, resolved
+from fenceline.chaos.schedule import SCHEDULE, SERVES_NOW, Action, Schedule, dump_schedule, ends_after, resolved
 from fenceline.chaos.states import Course, followed
 from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import ClusterError, FaultError, FencelineError
 from fenceline.core.project import project_here
-from fenceline.faults import ActiveFault, lasts, make_fault
+from fenceline.faults import ActiveFault, make_fault
 from fenceline.faults.requirements import hindrances, place
 from fenceline.model.event import Event
 from fenceline.scenario.anchors import Anchored, moment
@@ -38,11 +38,13 @@ def _nothing(fault: str) -> str | None:
 
 @dataclass
 class Player:
-    """``schedule`` on the cluster of ``scene``. ``hindrance`` says what this host can't inject."""
+    """``schedule`` on the cluster of ``scene``. ``hindrance`` says what this host can't inject. A fault that is to
+    stay is left in force for the scene's end, or with ``heals_all`` healed when the schedule is over."""
 
     scene: Scene
     schedule: Schedule
     hindrance: Hindrance = _nothing
+    heals_all: bool = False
     confirmed: int = 0
     course: Course = field(init=False)
     _over: Flag = field(init=False)
@@ -54,7 +56,8 @@ class Player:
         self._over = Flag(self.scene.clock)
 
     def play(self) -> Course:
-        """Does it all, and heals what it did, unless it is interrupted; returns the course that the cluster took.
+        """Does it all, and heals what is not to stay, unless it is interrupted; returns the course that the cluster
+        took.
 
         Raises:
             ClusterError: an action did not end.
@@ -146,8 +149,10 @@ class Player:
         active = self._injected(number, action, fault)
         if active is None:
             return
-        seconds = action.lasts if action.lasts is not None else lasts(fault) or 0.0
-        self._over.wait(seconds)
+        seconds = action.lasts if action.lasts is not None else ends_after(fault)
+        if seconds is None and not self.heals_all:
+            return
+        self._over.wait(self.schedule.length if seconds is None else seconds)
         if not self._heals:
             return
         try:
@@ -222,7 +227,7 @@ def play_chaos(scene: Scene, profile: str, seconds: float, seed: int) -> None:
     schedule = repertoire.draw(seed, seconds)
     (scene.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
     where = place(scene.cluster.driver.name)
-    player = Player(scene, schedule, lambda fault: next(iter(hindrances([fault], where)), None))
+    player = Player(scene, schedule, lambda fault: next(iter(hindrances([fault], where)), None), heals_all=True)
     player.play()
     if not player.confirmed:
         raise FaultError(f"none of the {len(schedule.actions)} actions of the chaos took effect")

@@ -69,6 +69,7 @@ class Profile(Strict):
     lasts: tuple[Duration, Duration] = Field((2.0, 30.0), description="s that one is in force")
     rest: tuple[Duration, Duration] = Field((4.0, 20.0), description="s from the beginning of one to that of the next")
     anchored: float = Field(0.25, ge=0, le=1, description="so many of them (share) wait for a moment of the failover")
+    staying: float = Field(0.0, ge=0, le=1, description="so many (share) are not healed before the episode has settled")
     moving: float = Field(0.3, ge=0, le=1, description="so many (share) hit the node that serves then")
 
     @field_validator("families")

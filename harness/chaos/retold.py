@@ -46,7 +46,8 @@ def schedule_of_run(folder: Path) -> Schedule:
 
 def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> Action:
     # an action lasts from when it is confirmed
-    lasts_ns = min(record.healed_ns or end_ns, end_ns) - (record.confirmed_ns or record.injected_ns)
+    lasts_ns = max(0, (record.healed_ns or end_ns) - (record.confirmed_ns or record.injected_ns))
+    stays = record.healed_ns is None or record.healed_ns >= end_ns
     return Action.model_validate({
         "fault": record.name, "with": {name: value for name, value in record.params.items() if value is not None},
-        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6), "for": round(max(0, lasts_ns) / SECOND, 6)})
+        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6), "for": None if stays else round(lasts_ns / SECOND, 6)})

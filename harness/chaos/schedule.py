@@ -25,7 +25,8 @@ import yaml
 from pydantic import Field, ValidationError, model_validator
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults import FAULTS, make_fault
+from fenceline.faults import FAULTS, Fault, lasts, make_fault
+from fenceline.faults.claims import Once
 from fenceline.faults.fitting import misfit
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, read_mapping
@@ -50,14 +51,15 @@ class ScheduleError(FencelineError):
 
 class Action(Strict):
     """One fault: with what parameters, when (``at``, or so long (``delay``) ``after`` a moment), and after how long it
-    is healed (``for``; one that ends by itself, or is over at once, needs none)."""
+    is healed (``for``). Without that it stays until the episode has settled, as the fault of a scenario does, unless it
+    ends by itself or is over at once."""
 
     fault: str
     parameters: dict[str, Any] = Field(default_factory=dict, alias="with")
     at: Duration | None = Field(None, description="s after the cluster is ready")
     after: str | None = Field(None, description="a moment in words: fencing starts, node rs-02 starts to mount, ...")
     delay: Duration = Field(0.0, le=600, description="s after that moment")
-    lasts: Duration | None = Field(None, le=3600, alias="for", description="s after which it is healed")
+    lasts: Duration | None = Field(None, le=3600, alias="for", description="s after which it is healed; none: it stays")
 
     @model_validator(mode="after")
     def _has_a_time(self) -> Action:
@@ -77,6 +79,11 @@ class Action(Strict):
     def __str__(self) -> str:
         told = " ".join(f"{name}={_written(value)}" for name, value in self.parameters.items())
         return f"{self.when}: {self.fault} {told}".rstrip() + (f", for {self.lasts:g} s" if self.lasts else "")
+
+
+def ends_after(fault: Fault) -> float | None:
+    """After how many seconds ``fault`` is over where its action says no ``for``; None: it stays."""
+    return lasts(fault) or (0.0 if isinstance(fault, Once) else None)
 
 
 def _written(value: Any) -> str:

@@ -38,7 +38,7 @@ class Move:
     node: Node
     name: ClassVar[str] = "move"
     samples: ClassVar[tuple[str, ...]] = ("service={service} node={standby}",)
-    spares_serving: ClassVar[bool] = True  # the service is there already
+    on_serving: ClassVar[bool | None] = False  # the service is there already
     needs: ClassVar[tuple[str, ...]] = ("move",)
     says: ClassVar[tuple[Says, ...]] = (Says("<service> is moved to <node>"),)
 
@@ -79,7 +79,7 @@ class Ban(Move):
 
     name: ClassVar[str] = "ban"
     samples: ClassVar[tuple[str, ...]] = ("service={service} node={active}", "service={service} node={standby}")
-    spares_serving: ClassVar[bool] = False
+    on_serving: ClassVar[bool | None] = None
     needs: ClassVar[tuple[str, ...]] = ("ban",)
     says: ClassVar[tuple[Says, ...]] = (Says("<service> is forbidden to run on <node>"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("<service> is allowed to run on <node> again"),)

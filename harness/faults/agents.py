@@ -207,6 +207,7 @@ class MountBusy(InGuest):
     service: Annotated[Service, "with a file system"]
     by: Annotated[str, Choice(("process", "kernel"))] = "process"
     name: ClassVar[str] = "mount-busy"
+    on_serving: ClassVar[bool | None] = True
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} service={service} by=process",
         "node={active} service={service} by=kernel",

@@ -36,7 +36,8 @@ class Fault(Protocol):
     ``heal_other(cluster, **parameters)``, if it has one, undoes what else had that effect, and says whether it could.
     ``samples`` are the parameters by which it is shown what it costs (``fenceline.steps.fault_costs``),
     ``drawn`` those by which chaos draws it, where that is not all of them: none, where it is a defect, under which no
-    cluster keeps its promises; one that ``spares_serving`` is never drawn for "the node that serves now".
+    cluster keeps its promises. ``on_serving`` True: it is always drawn for "the node that serves now", as it has no
+    effect elsewhere; False: never.
     """
 
     name: ClassVar[str]

@@ -156,6 +156,7 @@ class ServiceKill(Once, OnNode):
 
     service: Service
     name: ClassVar[str] = "service-kill"
+    on_serving: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service}",)
     says: ClassVar[tuple[Says, ...]] = (Says("the process of <service> is killed", node=who_serves),)
 

@@ -225,6 +225,7 @@ class ServiceStop(_Stopped):
 
     service: Service
     name: ClassVar[str] = "service-stop"
+    on_serving: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service} that a signal stops",)
     says: ClassVar[tuple[Says, ...]] = (Says("the process of <service> hangs", node=who_serves),)
 

@@ -47,6 +47,24 @@ def test_ten_thousand_seeds_give_the_same_bytes_in_two_processes_that_hash_diffe
     assert found[0] and found[0] == found[1]
 
 
+def test_some_faults_stay_where_the_profile_says_so_and_none_that_is_over_by_itself(web):
+    def drawn(staying):
+        profile = Profile(ground="any", faults={"power-off": 1, "service-kill": 1}, staying=staying)
+        return [action for seed in range(30) for action in Repertoire(web, profile).draw(seed, 60).actions]
+    assert {action.fault for action in drawn(0.5) if action.lasts is None} == {"power-off"}
+    assert all(action.lasts for action in drawn(0))
+
+
+def test_what_stays_takes_away_until_the_end(web):
+    stays = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "at": 5})
+    assert Repertoire(web, load_profile("power")).taken(stays, 60).end == 60
+
+
+def test_a_daemon_is_killed_where_it_runs(web):
+    repertoire = Repertoire(web, Profile(ground="any", faults={"service-kill": 1}, moving=0))
+    assert {one.parameters["node"] for seed in range(20) for one in repertoire.draw(seed, 60).actions} == {SERVES_NOW}
+
+
 def test_chance_is_the_stream_that_python_promises():
     """Recorded: another figure here means that every seed of every night draws something else."""
     chance = Chance(7, "schedule")

@@ -6,11 +6,12 @@ from collections import Counter
 
 import pytest
 
+from benchmarks.chaos_guidance import Model
 from fenceline.chaos.draw import Hit, Repertoire
 from fenceline.chaos.guide import Guide
 from fenceline.chaos.memory import remembered
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.profile import load_profile
+from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.schedule import dump_schedule
 from fenceline.model.verdict import Verdict
 from fenceline.reports.coverage import coverage_svg, coverage_text
@@ -37,11 +38,18 @@ def test_a_pair_that_never_was_is_worth_more_than_one_that_was():
 
 def test_guided_schedules_hit_other_states_than_rest(repertoire):
     def rare(schedules) -> float:
-        found = [draft for schedule in schedules for draft in schedule.actions]
-        return sum(action.at is None for action in found) / len(found)
+        """By a model of the fail-over, in which what waits for a moment that never comes hits nothing."""
+        return sum(hit.state not in ("steady", "degraded") for schedule in schedules
+                   for hit in Model(repertoire).play(schedule)[0])
     guide = Guide(Counter({STEADY: 50}))
     guided = [guide.schedule(repertoire, seed, 60) for seed in range(60)]
-    assert rare(guided) > rare([repertoire.draw(seed, 60) for seed in range(60)])
+    assert rare(guided) > 2 * rare([repertoire.draw(seed, 60) for seed in range(60)])
+
+
+def test_guided_schedules_wait_for_no_take_over_that_nothing_in_them_begins(web):
+    harmless = Repertoire(web, Profile(ground="any", faults={"config-change": 1, "dns-gone": 1}, anchored=1))
+    assert any(action.after for seed in range(20) for action in harmless.draw(seed, 60).actions)
+    assert not any(action.after for seed in range(20) for action in Guide().schedule(harmless, seed, 60).actions)
 
 
 def test_the_same_seed_and_memory_give_the_same_schedule(repertoire):

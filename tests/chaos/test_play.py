@@ -91,6 +91,14 @@ def test_each_is_done_at_its_time_and_healed_after_its_time(stage, tickle):
     assert player.confirmed == 2 and not stage.cluster.faults.active
 
 
+@pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])
+def test_one_without_a_time_stays_for_the_scene_to_settle_with(stage, tickle, heals_all, left):
+    Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1},
+                           {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}, length=0.5),
+           heals_all=heals_all).play()
+    assert [active.fault.node for active in stage.cluster.faults.active] == left
+
+
 def test_a_moment_is_waited_for(stage, tickle):
     stage.run.log.listeners.append(
         lambda event: event.kind == "fault.confirmed" and event.data["id"] == 1 and stage.run.log.record(

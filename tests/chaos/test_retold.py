@@ -44,7 +44,7 @@ def test_its_faults_come_and_go_when_they_did(tmp_path):
     changes = {"fencing": {"action": "off"}}
     schedule = schedule_of_run(saved(tmp_path, COURSE, given={"topology": "web-iscsi", "changes": changes}))
     assert [(one.fault, one.parameters["node"], one.at, one.lasts) for one in schedule.actions] == [
-        ("network-cut", "rs-01", 1.0, 4.0), ("power-off", "rs-02", 7.25, 12.0)]
+        ("network-cut", "rs-01", 1.0, 4.0), ("power-off", "rs-02", 7.25, None)]
     assert (schedule.topology, schedule.changes, schedule.seed, schedule.driver, schedule.length) == (
         "web-iscsi", changes, 7, "uml", 20)
     check(schedule, topology_of(schedule), "it")

@@ -16,3 +16,5 @@ families:
   time: 1
   network service: 0.5
 at_once: 3
+# what is healed within half a minute seldom keeps a service away for longer than its budget
+staying: 0.2
