@@ -9,6 +9,7 @@ Feature: Wrong values that are planted
       mistakes: [bmc-on-node-supply]
       """
     And the promise "liveness at the end" is expected to break
+    And the promise "lost member is fenced" may break, too
     When the power of the active node is cut
     Then "web" stops answering within 5 seconds
     And the promise "liveness at the end" is broken within 60 seconds

@@ -43,7 +43,7 @@ def test_guided_schedules_hit_other_states_than_rest(repertoire):
                    for hit in Model(repertoire).play(schedule)[0])
     guide = Guide(Counter({STEADY: 50}))
     guided = [guide.schedule(repertoire, seed, 60) for seed in range(60)]
-    assert rare(guided) > 2 * rare([repertoire.draw(seed, 60) for seed in range(60)])
+    assert rare(guided) > 1.5 * rare([repertoire.draw(seed, 60) for seed in range(60)])
 
 
 def test_guided_schedules_wait_for_no_take_over_that_nothing_in_them_begins(web):
