@@ -49,6 +49,7 @@ Feature: Fencing devices that should not have been bought
       """
     And the promise "fence before takeover" is expected to break
     And the promise "single mount" is expected to break
+    And the promise "lost member is fenced" may break, too
     And the fencing device of the active node does not answer
     When the active node hangs
     Then the promise "fence before takeover" is broken within 90 seconds

@@ -100,6 +100,7 @@ Feature: What somebody left behind, and figures that are too small
               crm_attribute -n maintenance-mode -v true) >/dev/null 2>&1 &
       """
     And the promise "liveness at the end" is expected to break
+    And the promise "lost member is fenced" may break, too
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 10 seconds pass
     And the power of the active node is cut

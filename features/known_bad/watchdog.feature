@@ -9,6 +9,7 @@ Feature: A watchdog that does not fire
     And the promise "single writer" is expected to break
     And the promise "single VIP owner" is expected to break
     And the promise "one instance" is expected to break
+    And the promise "lost member is fenced" may break, too
     And the watchdog of the active node does not fire
     When the daemon "sbd" hangs on the active node
     And the daemon "corosync" hangs on the active node

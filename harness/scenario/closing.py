@@ -43,6 +43,9 @@ _RARER = 0.1
 _LOOK_AGAIN_AT_MOST = 10
 #: What happened before a look may reach the log so much (s) after it: an agent's word takes its way.
 _COMES_LATE_S = 0.5
+#: A matter is waited for until so long (ns) after it was due. In virtual time the log would end in that very
+#: nanosecond, in which nobody is late yet (seen: a service that never went back "may yet").
+_OVERDUE_NS = 1_000_000
 #: A machine that stays off for so long (s) is switched on by nobody else.
 _LEFT_OFF_S = 5.0
 #: After a Then that failed nobody is held up by what is decided later than this (s): a disk that takes seconds for
@@ -70,7 +73,7 @@ def settle(log: EventLog, topology: Topology, say: Callable[[str], Any], after: 
             with contextlib.suppress(FencelineError):  # that it could not tell is in the log
                 ask()
         history = build_history(log.events(), topology)
-        matters = open_matters(history, log.clock.now_ns())
+        matters = open_matters(history, log.clock.now_ns() - _OVERDUE_NS)
         for matter in matters:
             due[matter.what].add(matter.due_ns // SECOND)
         matters = [matter for matter in matters if len(due[matter.what]) <= _LOOK_AGAIN_AT_MOST]
@@ -123,7 +126,7 @@ def _await_news(log: EventLog, matters: list[Matter], looked: float, pause: floa
     """Waits for something that may change the picture of ``matters`` that was had at ``looked`` (s), but no less than
     ``pause`` s, or for a matter to be due; for no longer than ``longest`` s, unless the pause is."""
     begun_ns = log.clock.now_ns()
-    left = max(0.0, (min(matter.due_ns for matter in matters) - begun_ns) / 1e9)
+    left = max(0.0, (min(matter.due_ns for matter in matters) + _OVERDUE_NS - begun_ns) / 1e9)
     left = min(left, max(pause, longest))
     log.clock.sleep(min(pause, left))
     left -= (log.clock.now_ns() - begun_ns) / 1e9

@@ -7,14 +7,17 @@ from collections.abc import Iterator
 
 import pytest
 
+from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.faults import make_fault
 from fenceline.judge.history import build_history
 from fenceline.judge.settling import Matter
 from fenceline.machines.protocol import Power
+from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.cost import Cost
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
+from fenceline.observe.log import EventLog
 from fenceline.scenario.closing import become_whole, settle, undecided_without
 from tests.judge.logs import A, B, Log, green, topology
 from tests.judge.test_whole import base
@@ -86,6 +89,19 @@ def test_it_is_not_waited_beyond_the_budget(stage, kinds):
         client.node = None
         shot(stage)
         assert budget < settle(stage.run.log, stage.cluster.topology, stage.say) < 2 * budget
+
+
+def test_the_log_goes_on_beyond_what_was_due_by_a_clock_that_is_exact(monkeypatch):
+    """Seen in virtual time: it ended in the nanosecond in which a failback was due, and that "may yet" come."""
+    clock, due_ns = VirtualClock(), 30 * SECOND
+    monkeypatch.setattr("fenceline.scenario.closing.open_matters",
+                        lambda _, now_ns: [Matter("the return of web", due_ns)] if due_ns > now_ns else [])
+    try:
+        log = EventLog(clock=clock)
+        settle(log, topology(), lambda _: None)
+        assert due_ns < log.events()[-1].t_ns < due_ns + SECOND // 100
+    finally:
+        clock.end()
 
 
 def test_a_service_that_stops_answering_as_its_cluster_is_whole_is_waited_for(stage, monkeypatch):
