@@ -6,8 +6,9 @@
 Each run there tells of a cluster, of the faults that show its mistake, and of the promises that break. A night on that
 cluster is drawn whole: 1000 schedules, which two cores play in eight hours. Each episode in virtual time is by itself,
 and the same again, so what one of them finds the night does, and not all need be played: only those that are most like
-the scenario, ``--most`` of them, until one breaks such a promise. A mistake that needs a fault which is never drawn (a
-device that lies, a stranger with the address) is out of reach. Run folders stay in DIR; named again, it goes on.
+the scenario, ``--most`` more of them, until one breaks such a promise. A mistake that needs a fault which is never
+drawn (a device that lies, a stranger with the address) is out of reach. Run folders stay in DIR; named again, it goes
+on.
 """
 
 from __future__ import annotations
@@ -17,21 +18,22 @@ import json
 import math
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import pairwise, product
 from pathlib import Path
 
-from fenceline.chaos.confirm import Confirmation, ConfirmPlan, to_play
+from fenceline.chaos.confirm import Confirmation, ConfirmPlan
 from fenceline.chaos.crew import Crew
 from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.ledger import Ledger
+from fenceline.chaos.ledger import NAME, Ledger
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
-from fenceline.chaos.profile import load_profile
+from fenceline.chaos.profile import family, load_profile
 from fenceline.chaos.retold import schedule_of_run
-from fenceline.chaos.schedule import Action, Schedule, ScheduleError, dump_schedule, topology_of
-from fenceline.chaos.survive import Taken
+from fenceline.chaos.schedule import Action, Schedule, ScheduleError, dump_schedule, parse_schedule, topology_of
 from fenceline.chaos.worker import worker_command
 from fenceline.commands.chaos import reap_dead
 from fenceline.commands.cluster import say
@@ -40,10 +42,13 @@ from fenceline.faults import FAULTS
 from fenceline.faults.samples import drawn
 from fenceline.judge.verdict import load_run
 from fenceline.model.cost import Cost
+from fenceline.model.documents import parse_yaml
 
 _DRIVER, _PROFILE = "virtual", "everything"
 _NIGHT, _LENGTH_S = 1000, 45.0
-_HANGS_S, _DISK = 900.0, 10 * 2**30
+_PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang=900.0)
+#: The seeds of a night's episodes, in their order.
+_SEEDS = [Plan(topologies=("any",)).what(number)[2] for number in range(_NIGHT)]
 
 
 @dataclass
@@ -58,47 +63,72 @@ class Mistake:
 
     @property
     def found(self) -> int | None:
-        """The episode that broke what the mistake breaks."""
-        return next((number for number, one in self.outcomes.items() if self.promises & set(one.broken)), None)
+        """The episode that broke what the mistake breaks. A cluster as it is shipped has several such weaknesses: there
+        it must have had the scenario's faults."""
+        return next((number for number, one in sorted(self.outcomes.items()) if self.promises & set(one.broken) and (
+            self.shown.changes or all(self._matches(self._episode(number))))), None)
 
     @property
     def never_drawn(self) -> list[str]:
         """The faults that it needs, and no night has."""
         return [action.fault for action in self.shown.actions if not drawn(FAULTS[action.fault])]
 
+    def take(self, schedule: Schedule, outcome: Outcome) -> None:
+        """Notes the ``outcome`` of ``schedule``, if that is of its night."""
+        if (schedule.topology, schedule.changes) == (self.shown.topology, self.shown.changes) and (
+                schedule == self._episode(number := _SEEDS.index(schedule.seed))):
+            self.outcomes[number] = outcome
+
+    def next_episode(self) -> Schedule:
+        """Of those that were not played, the one that is most like the scenario."""
+        return self._episode(next(number for number in self._by_likeness if number not in self.outcomes))
+
     @cached_property
     def _repertoire(self) -> Repertoire:
         return Repertoire(topology_of(self.shown, project_here().topologies), load_profile(_PROFILE),
                           self.shown.service, _PROFILE, self.shown.changes)
 
+    def _episode(self, number: int) -> Schedule:
+        return self._repertoire.draw(_SEEDS[number], _LENGTH_S, _DRIVER)
+
     @cached_property
-    def night(self) -> list[tuple[int, Schedule]]:
-        """Its episodes with their numbers, those first that are most like the scenario."""
-        plan = Plan(topologies=(self.shown.topology,))
-        every = [self._repertoire.draw(plan.what(number)[2], _LENGTH_S, _DRIVER) for number in range(_NIGHT)]
-        return sorted(enumerate(every), key=lambda one: -self._likeness(one[1]))
+    def _by_likeness(self) -> list[int]:
+        say(f"drawing a night: {self.title}")
+        return sorted(range(_NIGHT), key=lambda number: -self._likeness(self._episode(number)))
+
+    def _matches(self, schedule: Schedule) -> list[dict[int, float]]:
+        """For each fault of the scenario: which actions of ``schedule`` are like it, and how much."""
+        return [{place: alike for place, action in enumerate(schedule.actions)
+                 if action.at is not None and (alike := self._alike(wanted, action))} for wanted in self.shown.actions]
 
     def _likeness(self, schedule: Schedule) -> float:
-        """The more of the scenario's faults it has, in their order and for as long, and the less else, the higher."""
-        left = [(one, self._repertoire.taken(one, _LENGTH_S)) for one in schedule.actions if one.at is not None]
-        likeness, since = -0.3 * len(schedule.actions), 0.0
-        for wanted in self.shown.actions:
-            likely, action, taken = max(((self._alike(wanted, *one), *one) for one in left if one[1].begin >= since),
-                                        key=lambda one: one[0], default=(0.0, None, None))
-            if likely:
-                likeness, since = likeness + likely + 0.3, taken.begin
-                left.remove((action, taken))
-        # what takes something away besides may hide it, or break the same promise by itself
-        return likeness - sum(taken.costs[0] != Cost() for _, taken in left)
+        """The more of the scenario's faults it has, one while the other is in force, and the less else, the higher."""
+        taken = [self._repertoire.taken(action, _LENGTH_S) for action in schedule.actions]
 
-    def _alike(self, wanted: Action, action: Action, taken: Taken) -> float:
-        needed = self._repertoire.taken(wanted, _LENGTH_S)
-        is_named, costs = action.fault == wanted.fault, needed.costs[0]
-        if not is_named and (costs == Cost() or taken.costs[0] != costs):
-            return 0.0
+        def worth(chosen: Sequence[tuple[int, float]]) -> float:
+            places = [place for place, alike in chosen if alike]
+            if places != sorted(set(places)):
+                return -math.inf
+            together = sum(taken[one].end > taken[other].begin for one, other in pairwise(places))
+            # what takes something away besides may hide it, the more so if it comes before
+            besides = sum(3 if one.at is not None and place < max(places, default=0) else 1
+                          for place, one in enumerate(schedule.actions)
+                          if place not in places and taken[place].costs[0] != Cost())
+            return sum(alike for _, alike in chosen) + 8 * together - besides
+        return max(map(worth, product(*([(-1, 0.0), *one.items()] for one in self._matches(schedule)))))
+
+    def _alike(self, wanted: Action, action: Action) -> float:
+        """0 for another fault that takes something else away; of the administrator's, which all stop a service, 1."""
+        needed, costs = (self._repertoire.taken(one, _LENGTH_S).costs[0] for one in (wanted, action))
+        is_named = action.fault == wanted.fault
+        if needed == Cost():
+            return 4.0 * is_named
+        if needed != costs and not is_named:
+            return float(family(action.fault) == family(wanted.fault) == "administration")
         lasts = math.inf if action.lasts is None else action.lasts
-        long_enough = 0.0 if costs == Cost() else min(1.0, lasts / max(1.0, wanted.lasts or 60.0))
-        return 3 * is_named + 6 * (taken.costs[0] == costs) + 3 * long_enough
+        words = [value for value in wanted.parameters.values() if isinstance(value, str)]
+        said = sum(word in action.parameters.values() for word in words) / max(1, len(words))
+        return is_named * (4 + 3 * said) + 6 * (needed == costs) + 3 * min(1.0, lasts / max(1.0, wanted.lasts or 60.0))
 
 
 def mistakes(runs: Path) -> Iterator[Mistake]:
@@ -115,25 +145,24 @@ def mistakes(runs: Path) -> Iterator[Mistake]:
         yield Mistake(facts["scenario"], shown, promises)
 
 
-def play(cases: list[Mistake], nth: int, folder: Path, jobs: int) -> None:
-    """Plays of each of ``cases`` the episode that is the ``nth`` (from 0) most like it, unless that was done."""
-    wanted = {}
-    for case in cases:
-        say(f"drawing a night: {case.title}")
-        wanted.setdefault(dump_schedule(case.night[nth][1]), []).append(case)
-    plan = ConfirmPlan(_DRIVER, _LENGTH_S, _DISK, _HANGS_S)
-    ledger = Ledger(folder / str(nth), plan)
-    schedules = to_play((alike[0].night[nth][1] for alike in wanted.values()), _DRIVER, 1,
-                        [entry.schedule for entry in ledger.entries()])
-    try:
-        Confirmation(folder / str(nth), replace(plan, episodes=len(schedules)), ledger,
-                     Crew(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None, None, reap_dead,
-                     say, origin="benchmarks.chaos_known_bad", schedules=schedules).run()
-    finally:
-        for entry in ledger.entries():
-            for case in wanted.get(entry.schedule, []) if entry.outcome is not None else []:
-                case.outcomes[case.night[nth][0]] = entry.outcome
-        ledger.close()
+def play(cases: list[Mistake], folder: Path, jobs: int) -> None:
+    """Plays one more episode of each of ``cases``, as a campaign of its own below ``folder``."""
+    schedules = list({dump_schedule(one): one for one in (case.next_episode() for case in cases)}.values())
+    plan = replace(_PLAN, episodes=len(schedules))
+    own = folder / str(len(list(folder.glob(f"*/{NAME}"))))
+    with closing(Ledger(own, plan)) as ledger:
+        Confirmation(own, plan, ledger, Crew(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None,
+                     None, reap_dead, say, origin="benchmarks.chaos_known_bad", schedules=schedules).run()
+
+
+def look_up(cases: list[Mistake], folder: Path) -> None:
+    """Tells ``cases`` of all that was played below ``folder``."""
+    for path in folder.glob(f"*/{NAME}"):
+        with closing(Ledger(path.parent, _PLAN)) as ledger:
+            played = [(parse_schedule(parse_yaml(entry.schedule), str(path)), entry.outcome)
+                      for entry in ledger.entries() if entry.outcome is not None]
+        for case, (schedule, outcome) in product(cases, played):
+            case.take(schedule, outcome)
 
 
 def _told(case: Mistake) -> tuple[str, str]:
@@ -160,11 +189,13 @@ def main() -> int:
     if not cases:
         parser.error(f"no run of a known-bad scenario is below {options.runs}")
     try:
-        for nth in range(options.most):
+        for _ in range(options.most):
+            look_up(cases, options.output)
             if left := [case for case in cases if case.found is None and not case.never_drawn]:
-                play(left, nth, options.output.absolute(), options.jobs)
+                play(left, options.output.absolute(), options.jobs)
     except KeyboardInterrupt:
         say("interrupted: what was found so far")
+    look_up(cases, options.output)
     print("| mistake | topology | | |\n|---|---|---|---|")
     for case in cases:
         print(f"| {case.title} | {case.shown.topology} | {' | '.join(_told(case))} |")

@@ -126,7 +126,8 @@ def _take(history: History, used: _Used, cause: Cause | Split, one: Interruption
     """Whether ``cause`` is still good for ``one``, which uses it up."""
     left, mended = used.left.setdefault(cause.id, set()), used.mended.setdefault(cause.id, set())
     # a split is decided when the service has left a side; if it had not, one of two has to give it up when they meet
-    own = (not left or _had_by_two(history, one)) if isinstance(cause, Split) else cause.afflicts(one.service, one.old)
+    own = (not left or _had_by_two(history, one) or _lost_its_carrier(history, one) if isinstance(cause, Split) else
+           cause.afflicts(one.service, one.old))
     if one.new == one.old:
         if mended or left:
             return False
@@ -146,6 +147,12 @@ def _had_by_two(history: History, one: Interruption) -> bool:
     return any(held.node != one.old and held.covers(one.begin_ns)
                and any(running.covers(one.begin_ns) for running in history.executing(held.node))
                for key in keys for held in history.facts.get(key, ()))
+
+
+def _lost_its_carrier(history: History, one: Interruption) -> bool:
+    """Whether a cable of the director that had the address was pulled since: VRRP gives it up for that, at once."""
+    return history.topology.stack.moves_addresses_only and any(
+        event.node == one.old and one.since_ns <= event.t_ns <= one.begin_ns for event in history.kinds("link.down"))
 
 
 def _is_excused(history: History, causes: Causes, when: list[tuple[int, Impairment]], one: Interruption) -> bool:
