@@ -258,6 +258,21 @@ def test_a_real_server_that_is_lost_is_no_reason_to_move_while_another_one_is_le
     assert finding.verdict is verdict, finding.reason
 
 
+@pytest.mark.parametrize(("pulled", "verdict"), [(("lb1", "lb2"), PASS), (("lb1",), FAIL)])
+def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, verdict):
+    """Seen: FAIL, as the split had moved it once already."""
+    log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
+    apart = Cost(unheard=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
+    log.add(10, "fault", None, "fault.begin", id=1, fault="cut-one-by-one", targets=pulled, params={},
+            cost=apart.as_dict()).add(12.1, "fault", None, "fault.injected", id=1).quorum(10.2, "lb1", False)
+    for number, node in enumerate(pulled):
+        log.add(10 + 2 * number, "fault", node, "link.down", network="heartbeat")
+    for t, node, present in ((5, "lb1", True), (10.3, "lb1", False), (10.5, "lb2", True), (12.3, "lb2", False)):
+        log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
+    finding = judged(log)
+    assert finding.verdict is verdict, finding.reason
+
+
 def test_what_had_no_cause_is_named():
     back = judged(moved(away(), 22, B, A))
     for word in (f"web was interrupted on {B} at 22.000 s and was on {A} from 27.000 s on", "had returned at 20.000 s",
