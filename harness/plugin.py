@@ -80,6 +80,7 @@ def _spread(config: pytest.Config) -> None:
     from fenceline.chaos.hypervisor import Hypervisor
     from fenceline.chaos.identity import identity
     from fenceline.chaos.spread import Spread, run_here
+    from fenceline.machines.drivers import AUTO
     if getattr(config.option, "numprocesses", None) or option(config, "deb"):
         raise pytest.UsageError("fenceline: where scenarios run on other hosts there is no -n (each worker says how "
                                 "many clusters it runs) and no --fenceline-deb (its files are here)")
@@ -90,7 +91,7 @@ def _spread(config: pytest.Config) -> None:
         options += given(config, "driver", "libvirt-uri")
     else:
         join = functools.partial(Hypervisor, where, identity(), say)
-        options.append("--fenceline-driver=libvirt")
+        options += ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else given(config, "driver")
     config.pluginmanager.register(
         Spread(join, options, _runs(config), Path(allure) if allure else None,
                lambda folder: into_history(config, folder, say)), "fenceline-elsewhere")

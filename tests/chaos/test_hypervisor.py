@@ -59,6 +59,12 @@ def test_scenarios_run_on_that_host_and_are_reported_here(tmp_path, uri):
     assert "-p 222 root@node7 " in (tmp_path / "asked").read_text()
 
 
+@pytest.mark.parametrize(("named", "used"), [((), "libvirt"), (("--fenceline-driver=uml",), "uml")])
+def test_its_machines_are_libvirt_s_unless_another_driver_is_named(tmp_path, uri, named, used):
+    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(), *named))
+    assert f"node7: fenceline: driver {used}," in done.output, done.output
+
+
 @pytest.mark.parametrize(("changes", "said"), [
     ({"code": "0815"}, "node7 is no good: its code is 0815, here it is"),
     ({"guest image": "other"}, "its guest image is other")])
