@@ -8,6 +8,7 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.causes import Causes
 from fenceline.judge.faultlog import ends_ns, fault_records, serves_clients, was_off
 from fenceline.judge.findings import Tally
+from fenceline.judge.healthy import healthy_cluster_fences_nobody
 from fenceline.judge.history import OFF, ON, History
 from fenceline.judge.orders import left_undone
 from fenceline.judge.requests import requests_of, stalls
@@ -87,7 +88,10 @@ def _judge_faults(history: History, tally: Tally) -> None:
 
 
 def _judge_chaos(history: History, tally: Tally) -> None:
-    """Of many faults some may find nothing to do; where none took effect, nothing was tried."""
+    """Of many faults some may find nothing to do; where none took effect, nothing was tried. A cluster that fell apart
+    before the first one needed none."""
+    if history.kinds("chaos") and healthy_cluster_fences_nobody(history).verdict is Verdict.FAIL:
+        return
     for event in history.kinds("chaos"):
         drawn = [record for record in fault_records(history) if record.begin.data.get("drawn")]
         if not any(record.confirmed_ns is not None for record in drawn):

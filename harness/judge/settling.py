@@ -60,6 +60,7 @@ def open_matters(history: History, now_ns: int) -> list[Matter]:
     impaired = impairments(history)[-1][1]
     records = _made(history)
     found = [*unshown_matters(history, now_ns), *_timed(history, records), *_returning(history, records),
+             *_listening(history),
              *_unanswered(history, records, impaired), *_away(history),
              *_unreached(history, records, impaired.cost), *_unconnected(history, records, impaired.cost),
              *_unfenced(history),
@@ -177,6 +178,17 @@ def _returning(history: History, records: Iterable[FaultRecord]) -> Iterable[Mat
     since_ns = began or cuts[0].t_ns + round((topology.boot_time + _BOOT_S) * scale * SECOND)
     yield Matter(f"what {cuts[0].node} does when it is back, alone", since_ns + round(_ALONE_S * scale * SECOND)
                  + max(_fenced_by(topology, node, scale) for node in topology.cluster_nodes))
+
+
+def _listening(history: History) -> Iterable[Matter]:
+    """Directors that have begun again after a fault: each listens for three adverts, and may take the address then."""
+    topology, first_ns = history.topology, history.first_fault_ns()
+    if not topology.stack.moves_addresses_only or first_ns is None:
+        return
+    for node, spans in history.quorum.items():
+        if len(spans) > 1 and spans[-1].value and (since_ns := spans[-1].start.latest_ns) > first_ns:
+            yield Matter(f"what {node} does now that it is back",
+                         since_ns + round(detection_s(topology) * slowdown(history) * SECOND))
 
 
 def _unreached(history: History, records: Iterable[FaultRecord], cost: Cost) -> Iterable[Matter]:

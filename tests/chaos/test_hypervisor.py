@@ -59,9 +59,9 @@ def test_scenarios_run_on_that_host_and_are_reported_here(tmp_path, uri):
     assert "-p 222 root@node7 " in (tmp_path / "asked").read_text()
 
 
-@pytest.mark.parametrize(("named", "used"), [((), "libvirt"), (("--fenceline-driver=uml",), "uml")])
+@pytest.mark.parametrize(("named", "used"), [("auto", "libvirt"), ("uml", "uml")])
 def test_its_machines_are_libvirt_s_unless_another_driver_is_named(tmp_path, uri, named, used):
-    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(), *named))
+    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(), f"--driver={named}"))
     assert f"node7: fenceline: driver {used}," in done.output, done.output
 
 

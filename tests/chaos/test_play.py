@@ -27,7 +27,7 @@ from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool
 from tests.clocks import PATIENCE
 from tests.fakes import FakeCluster, make_cluster, make_scene
-from tests.judge.logs import A, B
+from tests.judge.logs import A, B, Log
 
 
 @pytest.fixture
@@ -181,6 +181,15 @@ def test_it_is_invalid_where_nothing_took_effect(stage, tickle, silent, invalid)
     found = tally.finding("well")
     assert (found.verdict is Verdict.INVALID) is invalid
     assert not invalid or "of the 2 actions of the chaos" in found.reason
+
+
+def test_a_cluster_that_fell_apart_before_any_fault_has_failed_all_the_same():
+    """Seen: INVALID, as every action was left out after both nodes had reset themselves."""
+    log = Log().baseline().ready().add(1, "scenario", None, "chaos", actions=5).off(2, A).end(60)
+    tally = Tally("evidence")
+    _judge_chaos(build_history(log.events, log.topology), tally)
+    assert tally.finding("well").verdict is Verdict.PASS
+    assert log.finding("healthy cluster fences nobody").verdict is Verdict.FAIL
 
 
 # --- by a sentence, and as an episode -------------------------------------------------------------------------------

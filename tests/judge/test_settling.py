@@ -37,6 +37,15 @@ def test_a_healthy_cluster_has_settled():
     assert matters(base().good(0, 10, A), 10) == []
 
 
+def test_a_director_that_is_back_is_given_the_time_to_take_the_address():
+    """Seen: PASS without nopreempt, as the log ended 0.4 s after its keepalived had begun."""
+    about = load_topology("lvs-keepalived")
+    log = costs(Log(about).baseline("lb2").ready(0.5), 10, "software-stop", "lb1", healed=20)
+    log.quorum(10.1, "lb1", False).quorum(20, "lb1", True, "lb1")
+    assert matters(log, 20.4) == [("what lb1 does now that it is back", round(20 + detection_s(about), 2))]
+    assert matters(log, 30) == matters(log, 5) == []
+
+
 def test_a_failover_that_is_over_has_settled():
     assert matters(green(), 24.9) == []
 
