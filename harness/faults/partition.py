@@ -19,6 +19,7 @@ from fenceline.machines.frames import Watch
 from fenceline.model import damage, packetdamage
 from fenceline.model.addressing import address
 from fenceline.model.cost import Cost
+from fenceline.model.shape import Line
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -84,6 +85,9 @@ class _LostLinks(BridgeRule, OnCluster):
         ports = [port for port in self._ports(cluster) if not set(port[1:]) & set(off)]
         if not ports:
             return {"rule": "there", "silent": off}
+        # what had passed the switch before is still on its way, and no event tells when it has come
+        lines = [cluster.topology.networks[network].line or Line() for network, _, _ in ports]
+        cluster.clock.sleep(2 * max(line.latency + line.jitter for line in lines))
         sent, heard = self._count(cluster, ports, _WINDOW)
         if not all(sent):
             silent = {port[1:] for port, count in zip(ports, sent, strict=True) if not count}

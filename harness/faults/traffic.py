@@ -26,7 +26,9 @@ if TYPE_CHECKING:
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = ("Network, packets", "outside: in the fabric", "the queueing discipline or the rules are deleted")
 
-_FLOOD = 1.0  # s for which a card is sent more than it may receive
+#: A card is sent more than it may receive for as long as so many bytes take, and for so many s at least and at most.
+#: Meanwhile hardly a heartbeat passes: on a line that is fast enough for them, a whole second of it cost the token.
+_FLOOD_BYTES, _FLOOD_LEAST, _FLOOD = 40_000, 0.25, 1.0
 _FLOODS = 3  # times that it is tried: a busy host may keep us from sending that much
 _ARP_WITHIN = 0.5  # s that an answer to ARP may take
 
@@ -77,25 +79,29 @@ class RateLimit(NodeTraffic):
         cluster.fabric.shape(self.node, self.network, Shaping(rate=self.kbit))
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        allowed = self._rate * _FLOOD
+        allowed = self._rate * self._flood_s
         sent, passed = self._flood(cluster)
         if sent < 1.5 * allowed or passed > 1.2 * allowed + 10_000 or not passed:
-            raise FaultError(f"not confirmed: {passed} of {sent} bytes passed in {_FLOOD:g} s, at most {allowed:.0f} "
-                             "should")
-        return {"sent_bytes_s": round(sent / _FLOOD), "passed_bytes_s": round(passed / _FLOOD)}
+            raise FaultError(f"not confirmed: {passed} of {sent} bytes passed in {self._flood_s:.2g} s, at most "
+                             f"{allowed:.0f} should")
+        return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
 
     @property
     def _rate(self) -> float:
         """In bytes/s."""
         return self.kbit * 1000 / 8
 
+    @property
+    def _flood_s(self) -> float:
+        return min(_FLOOD, max(_FLOOD_LEAST, _FLOOD_BYTES / self._rate))
+
     def _flood(self, cluster: Site) -> tuple[int, int]:
-        """The bytes that were sent within ``_FLOOD`` s, twice as many as may pass, and those that passed."""
+        """The bytes that were sent within ``_flood_s``, twice as many as may pass, and those that passed."""
         rate = 2 * self._rate + 10_000
         for _ in range(_FLOODS):
-            sent, passed = cluster.fabric.flood(self.node, self.network, rate, _FLOOD,
+            sent, passed = cluster.fabric.flood(self.node, self.network, rate, self._flood_s,
                                                 size=min(1000, int(self._rate / 4)))
-            if sent >= 1.5 * self._rate * _FLOOD:
+            if sent >= 1.5 * self._rate * self._flood_s:
                 break
         return sent, passed
 

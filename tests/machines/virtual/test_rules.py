@@ -119,7 +119,7 @@ def test_what_is_held_comes_together(fabric, cards, clock):
 
 def test_a_rate_is_what_passes_of_a_flood(fabric, cards, cluster):
     fault = make_fault("rate-limit", node="rs-02", network="service", kbit=800)
-    with pytest.raises(FaultError, match="not confirmed: 210000 of 210000 bytes passed"):
+    with pytest.raises(FaultError, match="not confirmed: 84000 of 84000 bytes passed in 0.4 s"):
         fault.confirm(cluster, 0)
     fault.inject(cluster)
     assert 90_000 < fault.confirm(cluster, 0)["passed_bytes_s"] < 125_000
