@@ -112,7 +112,7 @@ class RateLimit(NodeTraffic):
         sent, passed = self._flood(cluster)
         if passed < 0.9 * sent:
             raise FaultError(f"{self.node} still receives {passed} of {sent} bytes only on {self.network}")
-        return {"sent_bytes_s": round(sent / _FLOOD), "passed_bytes_s": round(passed / _FLOOD)}
+        return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
 
 
 #: Kinds of packets. Port numbers as registered with IANA or by default, unless the stack has another.
