@@ -6,9 +6,8 @@ from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop, Timer
 
-#: Events that come all the time, and tell of nothing that happened. What a BMC does to a machine is told as its power.
-ROUTINE = frozenset({"reply", "reply.routed", "append", "arp", "write", "tick", "log", "state", "drbd.oos",
-                     "bmc.request", "bmc.done"})
+#: Events that come all the time, and tell of nothing that happened.
+ROUTINE = frozenset({"reply", "reply.routed", "append", "arp", "write", "tick", "log", "state", "drbd.oos"})
 
 
 class TimedObserver:
