@@ -75,10 +75,9 @@ class Model:
             role = "serves" if target == serves else "stands by" if target in NODES else "other"
             hits.append(Hit(at, action.fault, state, role, running))
             course.append(state)
-            in_force.append((self._repertoire.taken(action, schedule.length).end if action.at is not None
-                             else at + (action.lasts or 3.0), action.fault))
-            costs = self._repertoire.taken(action, schedule.length).costs
-            loses = target in NODES and any(target in cost.lost | cost.victims for cost in costs)
+            taken = self._repertoire.taken(action, schedule.length)
+            in_force.append((taken.end if action.at is not None else at + (action.lasts or 3.0), action.fault))
+            loses = target in NODES and any(target in cost.lost | cost.victims for cost in taken.costs)
             if loses and lost_at is None:
                 lost_at, out = at, target
                 back_at = at + max(action.lasts or 0.0, PHASES[-1][1]) + BOOTS_S

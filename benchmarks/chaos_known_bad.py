@@ -48,7 +48,7 @@ _DRIVER, _PROFILE = "virtual", "everything"
 _NIGHT, _LENGTH_S = 1000, 45.0
 _PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang=900.0)
 #: The seeds of a night's episodes, in their order.
-_SEEDS = [Plan(topologies=("any",)).what(number)[2] for number in range(_NIGHT)]
+_SEEDS = [seed for _, _, seed in map(Plan(topologies=("any",)).what, range(_NIGHT))]
 
 
 @dataclass

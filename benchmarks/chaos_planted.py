@@ -19,6 +19,7 @@ import shlex
 import statistics
 import sys
 from collections.abc import Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from functools import cache
 from itertools import product
@@ -128,14 +129,11 @@ def _plan(night: int) -> Plan:
 
 def play(way: str, night: int, episodes: int, output: Path) -> None:
     """Plays the ``night`` of this number in one ``way``, or what is left of it."""
-    folder = output / f"{way}-{night}"
-    ledger = Ledger(folder, _plan(night))
-    try:
-        Night(folder, _plan(night), ledger, Crew(worker_command(_DRIVER, folder / "history.sqlite"), 1),
+    folder, plan = output / f"{way}-{night}", _plan(night)
+    with closing(Ledger(folder, plan)) as ledger:
+        Night(folder, plan, ledger, Crew(worker_command(_DRIVER, folder / "history.sqlite"), 1),
               lambda *_: _repertoire(), Guide() if way == "guided" else None, reap_dead, say,
               origin="benchmarks.chaos_planted", way=way, most=episodes).run()
-    finally:
-        ledger.close()
 
 
 def _median(values: Sequence[float], most: int) -> str:
@@ -158,8 +156,8 @@ def tell(output: Path) -> int:
     ways = [way for way in WAYS if played[way]]
     found = {way: [first_found(one) for one in nights[way]] for way in ways}
     # as far as all have come: a longer night has no advantage
-    most = min((one.next_number for way in ways for one in nights[way] if len(first_found(one)) < len(DEFECTS)),
-               default=max(map(len, played.values())))
+    most = min((night.next_number for way in ways for night, one in zip(nights[way], found[way], strict=True)
+                if len(one) < len(DEFECTS)), default=max(map(len, played.values())))
     found = {way: [{name: at for name, at in one.items() if at <= most} for one in each] for way, each in found.items()}
     rows = {name: [_median([one.get(name, math.inf) for one in found[way]], most) for way in ways] for name in DEFECTS}
     rows[f"found within {most}, of {len(DEFECTS)}"] = [", ".join(str(len(one)) for one in found[way]) for way in ways]

@@ -45,9 +45,10 @@ def schedule_of_run(folder: Path) -> Schedule:
 
 
 def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> Action:
-    # an action lasts from when it is confirmed
-    lasts_ns = max(0, (record.healed_ns or end_ns) - (record.confirmed_ns or record.injected_ns))
-    stays = record.healed_ns is None or record.healed_ns >= end_ns
+    lasts = None  # it stays
+    if record.healed_ns is not None and record.healed_ns < end_ns:
+        # an action lasts from when it is confirmed
+        lasts = round(max(0, record.healed_ns - (record.confirmed_ns or record.injected_ns)) / SECOND, 6)
     return Action.model_validate({
         "fault": record.name, "with": {name: value for name, value in record.params.items() if value is not None},
-        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6), "for": None if stays else round(lasts_ns / SECOND, 6)})
+        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6), "for": lasts})

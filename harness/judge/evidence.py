@@ -90,11 +90,10 @@ def _judge_faults(history: History, tally: Tally) -> None:
 def _judge_chaos(history: History, tally: Tally) -> None:
     """Of many faults some may find nothing to do; where none took effect, nothing was tried. A cluster that fell apart
     before the first one needed none."""
-    if history.kinds("chaos") and healthy_cluster_fences_nobody(history).verdict is Verdict.FAIL:
-        return
     for event in history.kinds("chaos"):
         drawn = [record for record in fault_records(history) if record.begin.data.get("drawn")]
-        if not any(record.confirmed_ns is not None for record in drawn):
+        if (not any(record.confirmed_ns is not None for record in drawn)
+                and healthy_cluster_fences_nobody(history).verdict is not Verdict.FAIL):
             tally.add(Verdict.INVALID, event.t_ns, f"of the {event.data.get('actions', 0)} actions of the chaos that "
                       f"began at {history.at(event.t_ns)} none was confirmed to take effect", event)
 
