@@ -4,9 +4,10 @@
 
 SCENARIO is what pytest calls it (``features/failover/heartbeat.feature::...``); without one a scenario of each storage
 and stack. Each is played ``--times`` times with each seed, in a process that hashes differently each time; with
-``--pinned`` every other time beside a process that computes on each CPU. Their event logs must be equal byte for byte:
-a line for each, and the first event that differs. Exit status 1 if any differs though none of its runs had a burst
-(which is told to be able to change the course), 2 if one could not be played.
+``--pinned`` every other time beside a process that computes on each CPU. Their event logs must be equal byte for byte,
+and so must all that their machines were sent: a line for each, and the first event that differs. Exit status 1 if any
+differs though none of its runs had a burst (which is told to be able to change the course), 2 if one could not be
+played.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ from pathlib import Path
 
 SCENARIOS = (
     "features/failover/heartbeat.feature::test_heartbeat_cut_triggers_fence_then_relocate",
+    "features/faults/shapes.feature::test_the_active_node_alone_in_the_minority",
+    "features/storage/mysql_haresources.feature::test_the_master_is_switched_off",
     "features/storage/drbd.feature",
     "features/storage/cluster_fs.feature",
     "features/failover/haresources.feature",
@@ -89,6 +92,7 @@ def main() -> int:
             for runs in zip(*found, strict=True):
                 facts, *others = (json.loads((run / "run.json").read_text()) for run in runs)
                 told = [difference(runs[0], other) for other in runs[1:]]
+                told += ["in what its machines were sent" for other in others if other["traffic"] != facts["traffic"]]
                 differs = next(filter(None, told), "")
                 verdict = "differs" if differs else "the same"
                 bursts = max(one["bursts"] for one in (facts, *others))

@@ -34,6 +34,7 @@ class FakeClock:
 
     name = "fake"
     is_repeatable = False
+    traffic = None
 
     def __init__(self, now_ns: int = 0) -> None:
         self._now_ns = now_ns
@@ -67,6 +68,7 @@ class World(VirtualClock):
     the test, and what is to happen meanwhile is put into its calendar: it happens when the test waits."""
 
     is_repeatable = False  # a cluster is used again, as on the host's clock
+    traffic = None
 
     def __init__(self, begins: float = 10_000.0) -> None:
         super().__init__(make_poller=VirtualPoller)

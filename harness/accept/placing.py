@@ -51,10 +51,10 @@ def domain(original: Original, layout: Layout, parts: list[Primitive]) -> dict[s
     told = scores(original, units | {one.id for one in parts})
     members = original.members
     kept_off = {name for name in members if told.get(name, 0) < 0}  # where nothing else is left, too
-    for clone, is_promoted in {(other, _is_promoted(one.get("with-rsc-role")))
-                               for one in original.cib.constraints("rsc_colocation")
-                               if points(one.get("score", "INFINITY")) >= INFINITY
-                               for mine, other in original.cib.ties(one) if mine in units}:
+    beside = {(other, _is_promoted(one.get("with-rsc-role"))) for one in original.cib.constraints("rsc_colocation")
+              if points(one.get("score", "INFINITY")) >= INFINITY
+              for mine, other in original.cib.ties(one) if mine in units}
+    for clone, is_promoted in sorted(beside):
         names = {clone, *(one.id for one in original.cib.units.get(clone, ()))}
         anywhere, there = scores(original, names), scores(original, names, promoted=is_promoted)
         for name in there if clone in original.cib.clones else ():  # it is preferred where the clone is promoted

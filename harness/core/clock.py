@@ -26,6 +26,9 @@ class Clock(Protocol):
     name: str
     #: Whether its world begins anew with it and takes the same course from the same seed: then no two runs share one.
     is_repeatable: bool
+    #: Where it is repeatable, a fingerprint of every byte that networks and lines have brought its machines. What a
+    #: host lets into a world shows here at once, and in the course only where it takes a nanosecond more.
+    traffic: str | None
 
     def now_ns(self) -> int:
         """Nanoseconds since some moment before everything in this world; never goes back."""
@@ -59,6 +62,7 @@ class HostClock:
 
     name = "real"
     is_repeatable = False
+    traffic = None
 
     def now_ns(self) -> int:
         return time.monotonic_ns()

@@ -105,7 +105,7 @@ class Claims:
         """Why ``fault`` can't be injected beside those in force, in words; None if it can."""
         for one in self._active:
             for theirs in sorted(self._held(one), key=str):
-                for mine in claims_of(fault, self._topology):
+                for mine in sorted(claims_of(fault, self._topology), key=str):
                     if mine.thing == theirs.thing and not (mine.shared and theirs.shared):
                         return f"fault {one.id} ({one.fault.name}) has {mine.thing} already: heal that one first"
         return None
@@ -118,7 +118,7 @@ class Claims:
     def left_to(self, one: InForce) -> list[InForce]:
         """The others that hold everything that ``one`` claims, so that healing it has nothing to undo; none, if it has
         anything to itself."""
-        claims = claims_of(one.fault, self._topology)
+        claims = sorted(claims_of(one.fault, self._topology), key=str)
         found = [self.holders(one, claim) for claim in claims]
         return list({id(other): other for others in found for other in others}.values()) if claims and all(
             found) else []

@@ -93,7 +93,7 @@ class _LostLinks(BridgeRule, OnCluster):
             silent = {port[1:] for port, count in zip(ports, sent, strict=True) if not count}
 
             def provoke() -> None:
-                for sender, receiver in silent:
+                for sender, receiver in sorted(silent):
                     self._call_out(cluster, sender, receiver)
             again = self._count(cluster, ports, _ASKING, provoke)
             sent, heard = ([a + b for a, b in zip(*pair, strict=True)]
@@ -134,7 +134,7 @@ class _LostLinks(BridgeRule, OnCluster):
         while True:
             ports = [port for port in self._ports(cluster)
                      if all(cluster.is_running(node) for node in port[1:])]
-            for sender, receiver in {(port[1], port[2]) for port in ports}:
+            for sender, receiver in sorted({port[1:] for port in ports}):
                 with contextlib.suppress(FencelineError):  # while it boots
                     self._call_out(cluster, sender, receiver)
             _, heard = self._count(cluster, ports, _WINDOW)

@@ -133,7 +133,7 @@ class BmcRack:
         self._machine_of = power.__getitem__ if isinstance(power, Mapping) else power
         self._passwords = {BMC_USER: password}
         self._switches = {node: threading.Lock() for node in topology.service_nodes}
-        self._workers: set[Task] = set()
+        self._workers: list[Task] = []
         self._closed = False
         self._loop = ObserverLoop(log, source="bmc")
         self._devices: dict[str, _Device] = {}
@@ -185,7 +185,7 @@ class BmcRack:
         self._loop.stop()
         for device in self._devices.values():
             device.socket.close()
-        for worker in list(self._workers):
+        for worker in self._workers:
             if not worker.join(_CLOSE_PATIENCE):
                 self._log.record("scenario", None, "broken",
                                  {"reason": f"a BMC's power action hangs: {worker.name}"})
@@ -276,7 +276,7 @@ class BmcRack:
             self._switch(device, mode, self._machine_of(node), action, self._in_loop(device, answer), told)
 
         worker = Task(self._log.clock, work, f"bmc-{device.node}-{action}")
-        self._workers = {one for one in self._workers if one.is_alive} | {worker}
+        self._workers = [*(one for one in self._workers if one.is_alive), worker]
 
     def _in_loop(self, device: _Device, answer: Answer) -> Answer:
         """``answer``, to be called from a worker: a session belongs to the loop's thread."""

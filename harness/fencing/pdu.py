@@ -50,7 +50,7 @@ class PduRack:
         self._on = dict.fromkeys(self._fed, True)
         self._dead: set[str] = set()
         self._lock = threading.Lock()  # one switching at a time: two outlets of one node may be told at once
-        self._workers: set[Task] = set()
+        self._workers: list[Task] = []
         self._sockets: dict[str, socket.socket] = {}
         self._loop = ObserverLoop(log, source="bmc") if self._fed else None
         try:
@@ -90,7 +90,7 @@ class PduRack:
             self._loop.stop()
         for sock in self._sockets.values():
             sock.close()
-        for worker in list(self._workers):
+        for worker in self._workers:
             if not worker.join(_CLOSE_PATIENCE):
                 self._log.record("scenario", None, "broken",
                                  {"reason": f"a power distribution unit's switching hangs: {worker.name}"})
@@ -126,7 +126,7 @@ class PduRack:
                 self._switch((unit, name[-1]), value == _ON, client)
 
         worker = Task(self._log.clock, work, f"pdu-{unit}-{name[-1]}")
-        self._workers = {one for one in self._workers if one.is_alive} | {worker}
+        self._workers = [*(one for one in self._workers if one.is_alive), worker]
         return True
 
     def _switch(self, outlet: Outlet, on: bool, client: str) -> None:

@@ -150,7 +150,7 @@ def _resource(draft: Draft, source: Source, block: Directive, commons: Iterable[
                              "give one of them, in a file of its own")
     for number, name in names.items():
         where = [block, *hosts, *(one for one in told if one.words[1:] == (number,))]
-        for device in {device for one in where for device in _devices(one)}:
+        for device in sorted({device for one in where for device in _devices(one)}):
             draft.drbd_devices[device] = name
         if number == "0":
             draft.drbd_devices[f"drbddisk::{original}"] = name

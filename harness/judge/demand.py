@@ -21,7 +21,7 @@ def survivable(topology: Topology, off: Collection[str] = (), cut: Collection[st
                paused: Collection[str] = ()) -> bool:
     """Whether every service of ``topology`` should go on without the nodes that are ``off``, ``cut`` or ``paused``."""
     cost = Cost()
-    for node in {*off, *cut, *paused}:
+    for node in sorted({*off, *cut, *paused}):
         cost |= damage.machine_lost(topology, node)
     return all(obstacle(topology, name, cost) is None for name in topology.services)
 

@@ -165,12 +165,12 @@ class _Play:
         no_more -= self.brief
         self.brief.clear()
         if self.decided:
-            for node in {*self.apart, *self.split}:
+            for node in sorted({*self.apart, *self.split}):
                 self.until.pop(node, None)
-            self.until |= dict.fromkeys(no_more - self.split, at_ns)
+            self.until |= dict.fromkeys(sorted(no_more - self.split), at_ns)
             self.apart, self.decided = frozenset(), False
         else:
-            self.until |= dict.fromkeys(no_more, at_ns)
+            self.until |= dict.fromkeys(sorted(no_more), at_ns)
             self.apart |= no_more & self.split
 
 

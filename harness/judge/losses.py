@@ -58,7 +58,7 @@ def _losses(history: History) -> tuple[Loss, ...]:
     missed: dict[tuple[str, str], int] = {}
     for event in history.kinds("quorum"):
         now = frozenset(event.data.get("members") or ())
-        for node in now:
+        for node in sorted(now):
             if (place := missed.pop((event.node, node), None)) is not None:
                 back[place] = event.t_ns
         # of who left itself, the others tell

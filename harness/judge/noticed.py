@@ -18,7 +18,7 @@ def was_noticed(history: History, node: str, cut_ns: int, ns: int) -> bool:
     told = history.by_kind.get("quorum", ())
     members = frozenset(history.topology.cluster_nodes)
     until_ns = ns + round(patience_s(history.topology) * SECOND)
-    for member in members:
+    for member in sorted(members):
         views = [event for event in told if event.node == member and event.t_ns <= until_ns]
         if not views:
             return True

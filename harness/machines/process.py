@@ -280,9 +280,9 @@ def kill_all(find: Callable[[], Collection[int]], within: float = PATIENCE, reap
             held = {pid: fd for pid in pids if (fd := stack.enter_context(_held(pid))) is not None}
             # listed again: what got the number of one that ended since is not on this list, or not behind the pidfd
             chosen = set(find()) & set(held)
-            for pid in chosen:
+            for pid in sorted(chosen):
                 _sent(held[pid], signal.SIGKILL)
-            for pid in chosen:
+            for pid in sorted(chosen):
                 if _ended(held[pid], 0.5) and reap:
                     _reap(held[pid])
             killed += chosen - set(killed)

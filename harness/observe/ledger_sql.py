@@ -117,6 +117,8 @@ def open_connection(target: tuple[str, int], sock: socket.socket, within: float)
                                     defer_connect=True, read_timeout=within, write_timeout=within,
                                     # MariaDB 11.4 and later offer TLS, for which a socket in virtual time is no socket
                                     ssl_disabled=True)
+    # it would tell the server our pid and its version: a digit more is another course in virtual time
+    connection._connect_attrs = {}
     connection.connect(sock)
     return connection
 

@@ -106,7 +106,7 @@ def let_show(log: EventLog, topology: Topology, say: Callable[[str], Any]) -> No
         matters = unshown_matters(build_history(log.events(), topology), log.clock.now_ns())
         if not matters:
             return
-        for what in {matter.what for matter in matters} - waited:
+        for what in sorted({matter.what for matter in matters} - waited):
             say(f"waiting: {what}")
         waited |= {matter.what for matter in matters}
         _await_news(log, matters, looked, max(_LOOK_AGAIN_S, 2 * (log.clock.now() - looked)), math.inf)

@@ -135,7 +135,7 @@ class Run:
         self.judgement = judge(events, self.topology)
         if self.log.clock.is_repeatable:
             self.bursts = sum(event.kind == "burst" for event in events)
-            self.note(course=course_key(events), bursts=self.bursts)
+            self.note(course=course_key(events), traffic=self.log.clock.traffic, bursts=self.bursts)
         path = self.folder / "verdict.json"
         try:
             path.write_text(judgement_to_json(self.judgement))

@@ -19,7 +19,7 @@ from fenceline.model.daemon import RECORDS
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.dialogue import Answer
 from fenceline.observe.ledger import LedgerClient
-from fenceline.observe.ledger_sql import SqlWriter
+from fenceline.observe.ledger_sql import SqlWriter, open_connection
 from fenceline.observe.mysql import SqlDialogue, packet
 from tests.clocks import PATIENCE
 
@@ -89,6 +89,7 @@ class Database:
 
     def __init__(self) -> None:
         self.rows: list[int] = []
+        self.logins: list[bytes] = []
         self.silent = False
         self.socket = socket.create_server(("127.0.0.1", 0), backlog=128)
         self.port = self.socket.getsockname()[1]
@@ -120,6 +121,7 @@ class Database:
 
     def _answer(self, sequence: int, body: bytes) -> bytes:
         if body[:1] != b"\x03":
+            self.logins.append(body)
             return packet(sequence + 1, OK[4:])
         if body[1:].startswith(b"SELECT @@hostname"):
             return HOSTNAME
@@ -271,3 +273,11 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     last.join(PATIENCE)
     assert all(sock.fileno() == -1 for sock in made if sock)  # nothing is left open
     assert [row[0] for row in ended] == [row[0] for row in ended if row[2]] and 1 not in database.rows
+
+
+def test_a_login_is_the_same_from_every_process(database, monkeypatch):
+    target = ("127.0.0.1", database.port)
+    for pid in (9999, 10000):
+        monkeypatch.setattr("os.getpid", lambda pid=pid: pid)
+        open_connection(target, socket.create_connection(target), PATIENCE)._force_close()
+    assert len(database.logins) == 2 and len(set(database.logins)) == 1

@@ -97,7 +97,7 @@ def delay_wrong_way(original: Original, budget: float) -> Iterator[Finding]:
         return
     told = delays(original)
     preferred = set()
-    for unit in {one.unit for one in cib.resources}:
+    for unit in sorted({one.unit for one in cib.resources}):
         told_of = scores(original, {unit, *(one.id for one in cib.units[unit])}, promoted=True)
         best = max((told_of.get(name, 0) for name in original.members), default=0)
         where = {name for name in original.members if told_of.get(name, 0) == best}

@@ -134,7 +134,7 @@ def twice(original: Original, _budget: float) -> Iterator[Finding]:
     seen: dict[tuple[int, str], int] = {}
     own = {words[1] for one in original.ha_cf for _, words in one.all("ucast") if len(words) > 1}
     for file, line, words in _lines(original):
-        for address in {match[1] for word in words if (match := _ADDRESS.match(word))}:
+        for address in sorted({match[1] for word in words if (match := _ADDRESS.match(word))}):
             if address in own:
                 yield at(file.at_word(line, address), text=f"{address} is a node's own address (ucast): both have it "
                                                            "when the service is elsewhere")

@@ -100,7 +100,7 @@ def folders(original: Original, _budget: float) -> Iterator[Finding]:
     files = [*original.own, *(one for one in original.files if one.kind == "cluster.conf")]
     for source, number, line in lines(files if there else ()):
         for path in re.findall(r"(?<![\w/.:-])/[\w./-]*[\w/-]", line.partition("#")[0]):
-            for mount in there:
+            for mount in sorted(there):
                 if not mount.startswith("/var") and _is_meant_for(path, mount, there):
                     yield at(source.at(number), text=f"{path} is on each node's own disk, and what moves is "
                                                      f"on {mount}: the other node has something else there, "

@@ -185,7 +185,7 @@ def deaf(original: Original, _budget: float) -> Iterator[Finding]:
     told: dict[str, list[tuple[str, set[str]]]] = {}
     for one in original.ha_cf if len(original.ha_cf) == len(original.members) > 1 else ():
         lines = [(line, words) for line, words in one.all("ucast") if len(words) > 1]
-        for device in {words[0] for _, words in lines}:
+        for device in sorted({words[0] for _, words in lines}):
             told.setdefault(device, []).append((
                 next(one.at(line) for line, words in lines if words[0] == device),
                 {words[1] for _, words in lines if words[0] == device}))

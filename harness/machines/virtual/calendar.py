@@ -80,15 +80,15 @@ class Calendar:
     ``stretch`` ns, whatever is due: an interrupt may find it so much later, as it does a busy CPU. What it does to its
     devices meanwhile is done when the calendar has come there; so the calendar's time never goes back.
 
-    ``digest`` is a fingerprint of all steps: equal for two runs that took the same course. ``seed`` says which machine
-    is first where several are due at one instant.
+    ``digest`` is a fingerprint of all steps: equal for two runs that took the same course; ``traffic`` one of all that
+    was ``carried``. ``seed`` says which machine is first where several are due at one instant.
     """
 
     lookahead = stretch = 0
 
     def __init__(self, path: Path | None = None, epoch: int = 0, patience: float = PATIENCE, seed: int = 0) -> None:
         self.epoch, self.patience, self.path, self._seed = epoch, patience, path, str(seed)
-        self.steps, self.digest = 0, 0
+        self.steps, self.digest, self.traffic = 0, 0, 0
         #: Called with a machine one of whose programs computed for so long that its kernel may have charged it by the
         #: host's time: from here on the course may be another one the next time.
         self.computed: Callable[[Machine], None] = lambda machine: None
@@ -146,6 +146,10 @@ class Calendar:
     def after(self, delay: int, job: Callable[[], None]) -> None:
         """Has ``job`` done ``delay`` ns from now."""
         self.at(self._words[NOW_WORD] + delay, job)
+
+    def carried(self, data: bytes) -> None:
+        """A network or a line has brought a machine ``data``."""
+        self.traffic = zlib.crc32(data, self.traffic)
 
     def watch(self, source: socket.socket, readable: Callable[[], None]) -> None:
         """Calls ``readable`` whenever ``source`` has something to read, while a machine runs or is waited for."""

@@ -125,6 +125,10 @@ class VirtualClock:
 
     # the clock's own
 
+    @property
+    def traffic(self) -> str:
+        return f"{self.calendar.traffic:08x}"
+
     def now_ns(self) -> int:
         return self.calendar.now if self._over_ns is None else self._over_ns
 

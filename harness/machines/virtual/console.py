@@ -28,6 +28,7 @@ class Console(Device):
         """Sends ``data`` to the guest; what it has no room for yet waits. To a machine that is off it is lost."""
         if self.memory is None:
             return
+        self.calendar.carried(data)
         self._waiting += data
         self.calendar.after(_LATENCY, self._flush)
 

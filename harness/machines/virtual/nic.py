@@ -90,6 +90,7 @@ class NetworkCard(Device, Port):
         if len(self._waiting) >= _WAITING:
             self.lost += 1
             return
+        self.calendar.carried(frame.data)
         self._waiting.append(frame)
         self._flush()
 

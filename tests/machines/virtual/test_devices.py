@@ -223,6 +223,19 @@ def test_a_pulled_cable_is_told_to_the_guest_and_carries_nothing(calendar, tmp_p
     card.close()
 
 
+def test_a_byte_that_differs_on_a_line_shows_though_it_takes_no_longer(calendar, tmp_path):
+    console = Console(calendar, "node-1.agent", tmp_path / "console", print)
+    guest = Frontend(console, 2)
+
+    def traffic(data):
+        calendar.traffic = 0
+        console.write(data)
+        return calendar.traffic
+    assert traffic(b"pid 1234") == traffic(b"pid 1234") != traffic(b"pid 1235")
+    console.close()
+    guest.close()
+
+
 def test_a_console_carries_both_ways_at_its_time(calendar, tmp_path):
     heard = []
     console = Console(calendar, "node-1.agent", tmp_path / "console",
