@@ -66,15 +66,20 @@ def make_disk(path: Path, size: int, filesystem: str | None, label: str,
                 (folder / name).parent.mkdir(parents=True, exist_ok=True)
                 (folder / name).write_text(what)
         # lazy initialisation would write for minutes in the background of every measurement
-        # nor is anything left to chance or to the day: the same content gives the same disk, but for when the host
-        # wrote it down (ctime)
-        for one in (folder, *folder.rglob("*")):
-            os.utime(one, (_MADE, _MADE), follow_symlinks=False)
+        # nor is anything left to chance or to the day: the same content gives the same disk
         own = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{label}.fenceline"))
-        command = [f"mkfs.{filesystem}", "-q", "-F", "-L", label[:16], "-U", own, "-E",
-                   f"lazy_itable_init=0,lazy_journal_init=0,hash_seed={own}", "-d", str(folder), str(path)]
-        done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=120,
-                              env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_MADE)})
-        if done.returncode:
-            raise HostError(f"mkfs.{filesystem} of {label} ({size} bytes) failed: {done.stderr.strip()}")
+        _e2fsprogs([f"mkfs.{filesystem}", "-q", "-F", "-L", label[:16], "-U", own, "-E",
+                    f"lazy_itable_init=0,lazy_journal_init=0,hash_seed={own}", "-d", str(folder), str(path)],
+                   f"{label} ({size} bytes)")
+        # mkfs copies the host's times, and nobody can set a ctime there
+        names = ["/", *(f"/{one.relative_to(folder)}".replace('"', '""') for one in folder.rglob("*"))]
+        _e2fsprogs(["debugfs", "-w", "-f", "-", str(path)], label,
+                   "".join(f'sif "{name}" {time}time @{_MADE}\n' for name in names for time in "acm"))
     return path
+
+
+def _e2fsprogs(command: list[str], of: str, told: str = "") -> None:
+    done = subprocess.run(command, input=told, capture_output=True, text=True, check=False, timeout=120,
+                          env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_MADE)})
+    if done.returncode:
+        raise HostError(f"{command[0]} of {of} failed: {done.stderr.strip()}")
