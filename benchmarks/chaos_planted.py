@@ -3,11 +3,13 @@ shows.
 
     .venv/bin/python -m benchmarks.chaos_planted [blind pairs guided] [--nights 3] [--episodes 40] [-o DIR]
     .venv/bin/python -m benchmarks.chaos_planted single       # each fault alone: none may show anything
+    .venv/bin/python -m benchmarks.chaos_planted aimed        # each defect by a schedule made for it: all must show
 
 The cluster is ``web-iscsi`` in virtual time, with the defects of ``planted.sh`` in the agent of its web server. One is
 found when an episode in which it struck is FAIL; for the rest of that night it is mended, so that it hides no other.
 Named again with the same DIR it goes on; ways of drawing may be played side by side, a process each. The table is of
-all that DIR has. Exit status 1 if a defect struck and no promise broke, or a single fault showed one.
+all that DIR has. Exit status 1 if a defect struck and no promise broke, a single fault showed one, or a schedule that
+is aimed at one did not.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ from fenceline.chaos.ledger import Ledger
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import Profile
-from fenceline.chaos.schedule import SERVES_NOW, Schedule
+from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule
 from fenceline.chaos.worker import worker_command
 from fenceline.commands.chaos import reap_dead
 from fenceline.commands.cluster import say
@@ -45,11 +47,38 @@ from fenceline.reports.stats import bootstrap
 
 _AGENT = Path(__file__).with_name("planted.sh").read_text()
 DEFECTS = tuple(re.findall(r"strike ([a-z-]+)$", _AGENT, re.MULTILINE))
-_SINGLE, _TOPOLOGY, _DRIVER, _LENGTH_S = "single", "web-iscsi", "virtual", 25.0
+_SINGLE, _AIMED, _TOPOLOGY, _DRIVER, _LENGTH_S = "single", "aimed", "web-iscsi", "virtual", 25.0
+_ALL = (*WAYS, _SINGLE, _AIMED)
 #: Few faults, so that a night of an hour tells something; short deadlines, as what is damaged never becomes whole.
 _PROFILE = Profile(ground="any", at_once=3, lasts=(3, 15), rest=(2, 8), faults=dict.fromkeys(
     ("reset", "stun", "service-kill", "standby", "move", "clock-step", "dns-gone", "cpu-slow"), 1))
 _CHANGES = {"boot_deadline": "20s", "form_deadline": "20s", "services": {"web": {"failover_budget": "20s"}}}
+
+
+def _do(fault: str, node: str, when: float | tuple[str, float], lasts: float | None = 15, **more: Any) -> Action:
+    time = {"after": when[0], "delay": when[1]} if isinstance(when, tuple) else {"at": when}
+    return Action.model_validate({"fault": fault, "with": {"node": node, **more}, "for": lasts, **time})
+
+
+def _kill(node: str, when: float) -> Action:
+    return _do("service-kill", node, when, 3, service="web")
+
+
+_LEAVES, _STARTS = _do("standby", "rs-01", 2, 3), ("node rs-02 has the VIP", 1.0)
+#: What shows each defect, of the faults and moments that a night may draw.
+_SHOWN_BY = {
+    "lost-while-it-starts": (_LEAVES, _do("reset", "rs-02", _STARTS)),
+    "lost-while-it-stops": (_LEAVES, _do("reset", "rs-01", 3)),
+    "back-where-it-crashed": (_do("reset", "rs-01", 2), _do("standby", "rs-02", 20, 5)),
+    "on-a-node-that-just-booted": (_do("reset", "rs-02", 2), _do("standby", "rs-01", 6)),
+    "lease-from-the-future": (_do("clock-step", "rs-01", 1, seconds=30), _do("standby", "rs-01", 5)),
+    "start-without-names": (_do("dns-gone", "rs-02", 1), _do("standby", "rs-01", 5)),
+    "stands-still-while-it-starts": (_LEAVES, _do("stun", "rs-02", _STARTS, None, seconds=1.5)),
+    "failures-never-expire": (_kill("rs-01", 2), _kill(SERVES_NOW, 14)),
+    "killed-after-a-takeover": (_LEAVES, _kill("rs-02", 9)),
+    "stop-under-load": (_do("cpu-slow", "rs-01", 1), _do("standby", "rs-01", 5)),
+    "stop-without-the-peer": (_do("reset", "rs-02", 2), _do("standby", "rs-01", 5)),
+}
 
 
 def planted(defects: Sequence[str]) -> dict[str, Any]:
@@ -110,17 +139,20 @@ class Night(Campaign):
         return True  # its consoles tell what struck
 
     def _schedule(self, number: int) -> Schedule:
+        found = first_found(self.ledger)
+        armed = [name for name in DEFECTS if name not in found]
         if self.way == _SINGLE:
             schedule = _singles()[number]
+        elif self.way == _AIMED:
+            armed = [DEFECTS[number]]
+            schedule = _singles()[0].with_actions(_SHOWN_BY[DEFECTS[number]])
         elif self.way == "pairs":
             pairs = Chance(self.plan.seed, "pairs").ordered(list(product(_repertoire().names, repeat=2)))
             schedule = pair_of([_repertoire(name) for name in pairs[number % len(pairs)]], _repertoire(),
                                self.plan.what(number)[2], _LENGTH_S)
         else:
             schedule = super()._schedule(number)
-        found = first_found(self.ledger)
-        return schedule.model_copy(update={"changes": planted([name for name in DEFECTS if name not in found]),
-                                           "topology_key": None, "driver": _DRIVER})
+        return schedule.model_copy(update={"changes": planted(armed), "topology_key": None, "driver": _DRIVER})
 
 
 def _plan(night: int) -> Plan:
@@ -147,12 +179,14 @@ def _median(values: Sequence[float], most: int) -> str:
 def tell(output: Path) -> int:
     """Prints what the nights in ``output`` came to; returns the exit status."""
     nights = {way: [Ledger(folder, _plan(int(folder.name.partition("-")[2]))) for folder in output.glob(f"{way}-*")]
-              for way in (*WAYS, _SINGLE)}
+              for way in _ALL}
     played = {way: [entry.outcome for one in each for entry in one.entries() if entry.outcome]
               for way, each in nights.items()}
     wrong = [f"{outcome.verdict}, of {way} faults: {', '.join(struck(outcome))}: {outcome.folder}"
              for way, outcomes in played.items() for outcome in outcomes
              if struck(outcome) and (way == _SINGLE or not outcome.failed)]
+    wrong += [f"not shown by what is aimed at it: {name}: {outcome.folder}"
+              for name, outcome in zip(DEFECTS, played[_AIMED], strict=False) if name not in struck(outcome)]
     ways = [way for way in WAYS if played[way]]
     found = {way: [first_found(one) for one in nights[way]] for way in ways}
     # as far as all have come: a longer night has no advantage
@@ -166,24 +200,26 @@ def tell(output: Path) -> int:
     print(f"| episodes until found: median (95 % interval) | {' | '.join(ways)} |\n|---|{'---|' * len(ways)}")
     for name, cells in rows.items():
         print(f"| {name} | {' | '.join(cells)} |")
-    print(f"\n{len(played[_SINGLE])} single faults were played", *wrong, sep="\n")
+    print(f"\n{len(played[_SINGLE])} single faults were played, and {len(played[_AIMED])} aimed schedules", *wrong,
+          sep="\n")
     return int(bool(wrong))
 
 
 def main() -> int:
     """Runs the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("ways", nargs="*", metavar="WAY", default=WAYS, help=f"of {', '.join((*WAYS, _SINGLE))}")
+    parser.add_argument("ways", nargs="*", metavar="WAY", default=WAYS, help=f"of {', '.join(_ALL)}")
     parser.add_argument("--nights", type=int, default=3, metavar="N", help="0: only the table")
     parser.add_argument("--episodes", type=int, default=40, metavar="N", help="of a night, at most")
     parser.add_argument("-o", "--output", type=Path, default=Path("reports/chaos/planted"), metavar="DIR")
     options = parser.parse_args()
-    if unknown := set(options.ways) - {*WAYS, _SINGLE}:
+    if unknown := set(options.ways) - set(_ALL):
         parser.error(f"no way of drawing: {', '.join(sorted(unknown))}")
     try:
         for night, way in product(range(options.nights), options.ways):
-            if way != _SINGLE or not night:
-                play(way, night, len(_singles()) if way == _SINGLE else options.episodes, options.output.absolute())
+            if way in WAYS or not night:
+                episodes = {_SINGLE: len(_singles()), _AIMED: len(DEFECTS)}.get(way, options.episodes)
+                play(way, night, episodes, options.output.absolute())
     except KeyboardInterrupt:
         say("interrupted: what was found so far")
     return tell(options.output.absolute())

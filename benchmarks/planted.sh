@@ -45,7 +45,7 @@ monitor)
     ;;
 stop)
     if [ -e $STARTED ]; then
-        if ! pgrep -x nginx >/dev/null; then
+        if ! pgrep -f '^nginx: master' >/dev/null; then # not by its name: the agent has the same
             [ ! -e $DATA/crashed ] || strike failures-never-expire
             [ ! -e $STARTED.cold ] || [ $(($(up_ms) - $(cat $STARTED.cold))) -gt 8000 ] || strike killed-after-a-takeover
             mark crashed

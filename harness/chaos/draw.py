@@ -102,14 +102,21 @@ class Repertoire:
     def grow(self, base: Schedule, seed: int, prefer: Prefer | None = None) -> Schedule:
         """A schedule that begins as ``base`` does and goes on differently, from ``seed``."""
         chance = Chance(seed, base.key, "grow")
-        kept = list(base.actions[:chance.below(len(base.actions)) + 1]) if base.actions else []
-        drafts: list[_Draft] = []
-        for action in kept:
-            drafts.append(self._draft_of(action, base.length, drafts))
+        kept = base.actions[:chance.below(max(1, len(base.actions) - 1)) + 1]  # with all of them it is the same again
         begin = max((action.at for action in kept if action.at is not None), default=0.0)
         begin = round(begin + chance.between(*self.profile.rest), 1)
-        found = self._filled(chance, drafts, begin, base.length, prefer)
+        found = self._filled(chance, self._drafts_of(kept, base.length), begin, base.length, prefer)
         return self._schedule(seed, base.length, base.driver, found)
+
+    def expected(self, schedule: Schedule) -> list[Hit]:
+        """The guess of what each action of ``schedule`` hits."""
+        return [draft.hit for draft in self._drafts_of(schedule.actions, schedule.length)]
+
+    def _drafts_of(self, actions: Sequence[Action], length: float) -> list[_Draft]:
+        drafts: list[_Draft] = []
+        for action in actions:
+            drafts.append(self._draft_of(action, length, drafts))
+        return drafts
 
     def _schedule(self, seed: int, length: float, driver: str, drafts: Sequence[_Draft]) -> Schedule:
         return Schedule(fenceline=self._version, topology=self.known_as, service=self.service,
@@ -187,14 +194,28 @@ class Repertoire:
         if chance.is_so(self.profile.moving) or getattr(fault, "on_serving", None) or (
                 not self._is_said(name, parameters) and self._is_said(name, moving)):
             parameters = moving
+        if guided and (survivor := self._instead(parameters.get("node"), when, found)):
+            parameters = parameters | {"node": survivor}
+            if getattr(fault, "on_serving", None) or not self._is_said(name, parameters):
+                return None
         try:
             action = Action.model_validate({"fault": name, "with": parameters, **when,
                                             **({} if ends_by_itself or stays else {"for": seconds})})
-            if SERVES_NOW in parameters.values() and any(misfit(one, self.topology) for one in self._faults(action)):
+            is_other = guided or SERVES_NOW in parameters.values()
+            if is_other and any(misfit(one, self.topology) for one in self._faults(action)):
                 return None
             return self._draft_of(action, length, found)
         except FencelineError:
             return None  # the node that serves then may be one that the fault can't hit
+
+    def _instead(self, node: str | None, when: dict[str, Any], found: Sequence[_Draft]) -> str | None:
+        """Who takes over, where ``node`` is likely to be away ``when``, or nobody to serve: the action would be left
+        out."""
+        lost = next((draft.loses for draft in reversed(found) if draft.loses), frozenset())
+        state = self._state(when.get("at"), when.get("after"), found)
+        if state not in (State.FENCING, State.TAKING_OVER) or node not in (SERVES_NOW, *lost):
+            return None
+        return next((one for one in self.topology.preferred_nodes(self.service) if one not in lost), None)
 
     def _draft_of(self, action: Action, length: float, found: Sequence[_Draft]) -> _Draft:
         taken = self.taken(action, length)
@@ -310,12 +331,11 @@ class Repertoire:
         beside = tuple(sorted({other.action.fault for other in found
                                if other.action.at is not None and action.at is not None
                                and other.taken.begin <= action.at < other.taken.end}))
-        state = next((moment.state for moment in self._moments if moment.words == action.after), State.STEADY)
-        if action.at is not None:
-            state = self._state_at(action.at, found)
-        return Hit(state, action.fault, self._role_of[key], beside)
+        return Hit(self._state(action.at, action.after, found), action.fault, self._role_of[key], beside)
 
-    def _state_at(self, at: float, found: Sequence[_Draft]) -> State:
+    def _state(self, at: float | None, after: str | None, found: Sequence[_Draft]) -> State:
+        if at is None:
+            return next((moment.state for moment in self._moments if moment.words == after), State.STEADY)
         begun = [draft for draft in found if draft.loses and draft.taken.begin <= at < draft.taken.over
                  and draft.action.at is not None]
         if not begun:

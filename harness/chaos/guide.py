@@ -14,7 +14,7 @@ from fenceline.chaos.draw import Hit, Repertoire
 from fenceline.chaos.schedule import Schedule
 from fenceline.chaos.states import State, course_key
 
-#: So many of the schedules (share) grow from another, as long as there is one.
+#: So many of the schedules (share) grow from another, once those that are drawn afresh bring no new courses any more.
 GROWN = 0.5
 
 
@@ -26,6 +26,7 @@ class Guide:
         self._faults: Counter[str] = Counter()
         self._pairs: Counter[tuple[str, str]] = Counter()
         self._triples: Counter[tuple[str, str, str]] = Counter()
+        self._aimed: Counter[tuple[str, str, str]] = Counter()
         for hit, count in list(self.hits.items()):
             self._count(hit, count)
         self._corpus: list[Schedule] = []
@@ -39,7 +40,8 @@ class Guide:
     def prefer(self, hit: Hit) -> float:
         """How much ``hit`` is worth: the less, the more often it, its fault at all, and its fault beside what is in
         force then were hit."""
-        known = self._triples[hit.state, hit.fault, hit.role]
+        # what is aimed at and never hit would be the rarest of all for ever
+        known = max(counts[hit.state, hit.fault, hit.role] for counts in (self._triples, self._aimed))
         worth = 1.0 / (1 + known) ** 2 + 0.1 / (1 + self._faults[hit.fault])
         if hit.beside:
             worth += max(1.0 / (1 + self._pairs[hit.fault, other]) ** 2 for other in hit.beside)
@@ -53,14 +55,22 @@ class Guide:
             self._pairs[hit.fault, other] += count
 
     def schedule(self, repertoire: Repertoire, seed: int, length: float, driver: str = "auto") -> Schedule:
-        """The next schedule, from ``seed``."""
+        """The next schedule, from ``seed``; what it aims at is worth less to those after it."""
         chance = Chance(seed, "guide")
         fitting = [one for one in self._corpus if one.topology == repertoire.known_as and one.actions]
-        if fitting and chance.is_so(GROWN):
+        if fitting and chance.is_so(GROWN * self._share_known()):
             # a course that is seldom seen leads to places that others don't
             base = chance.weighed(fitting, [1.0 / self._seen[self._course_of[one.key]] for one in fitting])
-            return repertoire.grow(base, seed, self.prefer)
-        return repertoire.draw(seed, length, driver, self.prefer)
+            schedule = repertoire.grow(base, seed, self.prefer)
+        else:
+            schedule = repertoire.draw(seed, length, driver, self.prefer)
+        self._aimed.update((hit.state, hit.fault, hit.role) for hit in repertoire.expected(schedule))
+        return schedule
+
+    def _share_known(self) -> float:
+        """How likely the next course is one that is known: the share of episodes whose course was not the only one of
+        its kind (Good and Turing's estimate)."""
+        return sum(seen for seen in self._seen.values() if seen > 1) / self._seen.total()
 
     def learn(self, schedule: Schedule, hits: Sequence[tuple[str, str, str, str]], course: Sequence[str]) -> bool:
         """Takes in what an episode came to; returns whether its course was new here."""

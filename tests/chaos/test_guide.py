@@ -42,8 +42,9 @@ def test_guided_schedules_hit_other_states_than_rest(repertoire):
         return sum(hit.state not in ("steady", "degraded") for schedule in schedules
                    for hit in Model(repertoire).play(schedule)[0])
     guide = Guide(Counter({STEADY: 50}))
-    guided = [guide.schedule(repertoire, seed, 60) for seed in range(60)]
-    assert rare(guided) > 1.5 * rare([repertoire.draw(seed, 60) for seed in range(60)])
+    seeds = range(200)  # fewer are too much a matter of chance
+    guided = [guide.schedule(repertoire, seed, 60) for seed in seeds]
+    assert rare(guided) > 1.5 * rare([repertoire.draw(seed, 60) for seed in seeds])
 
 
 def test_guided_schedules_wait_for_no_take_over_that_nothing_in_them_begins(web):
@@ -64,6 +65,25 @@ def test_a_new_course_is_grown_from_and_a_known_one_is_not(repertoire):
     grown = [schedule for seed in range(12) if (schedule := guide.schedule(repertoire, seed, 60)).actions[:1]
              == base.actions[:1]]
     assert 2 <= len(grown) <= 10  # half of them
+
+
+def test_nothing_is_grown_while_every_course_is_new(repertoire):
+    guide, bases = Guide(), [repertoire.draw(seed, 60) for seed in (101, 102)]
+    for base, state in zip(bases, ("fencing", "degraded"), strict=True):
+        assert guide.learn(base, [], ["steady", state])
+    assert not any(guide.schedule(repertoire, seed, 60).actions[0] == base.actions[0]
+                   for seed in range(12) for base in bases)
+
+
+def test_what_is_grown_is_not_the_same_again(repertoire):
+    base = repertoire.draw(1, 20)
+    assert all(repertoire.grow(base, seed).actions != base.actions for seed in range(20))
+
+
+def test_what_was_aimed_at_is_worth_less_though_it_was_never_hit(repertoire):
+    guide = Guide()
+    aimed = repertoire.expected(guide.schedule(repertoire, 1, 60))
+    assert aimed and all(guide.prefer(hit) < Guide().prefer(hit) for hit in aimed)
 
 
 def test_it_is_remembered(tmp_path, repertoire):
@@ -96,3 +116,11 @@ def test_coverage_says_what_was_hit_and_what_never():
 def test_coverage_is_drawn():
     picture = coverage_svg(COUNTS, ["steady", "fencing"], ["stun", "panic"])
     assert picture.startswith("<svg") and "stun, fencing: stands by 1" in picture and "panic, steady: never" in picture
+
+
+def test_in_a_take_over_guided_actions_aim_at_the_node_that_is_there(web):
+    few = Repertoire(web, Profile(ground="any", faults={"power-off": 1, "dns-gone": 1}, anchored=1))
+    aimed = [one.actions[1] for seed in range(60) if len((one := Guide().schedule(few, seed, 20)).actions) > 1
+             and one.actions[0].fault == "power-off" and "rs-02" in (one.actions[1].after or "")
+             and one.actions[0].parameters["node"] != "rs-02" and sum(a.fault == "power-off" for a in one.actions) == 1]
+    assert aimed and {action.parameters["node"] for action in aimed} == {"rs-02"}
