@@ -10,6 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.cluster.guests import versions_in
 from fenceline.core.errors import HostError, MachineError
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.machines import process
@@ -93,6 +94,24 @@ def test_the_kernels_command_line(machine, world, tmp_path):
     cards = [word for word in words if word.startswith("vec")]
     assert [card.partition(",depth")[0] for card in cards] == [
         "vec0:transport=tap,ifname=t0n0,mac=52:54:00:fe:00:0b", "vec1:transport=tap,ifname=t0n1,mac=52:54:00:fe:01:0b"]
+
+
+def test_our_own_kernel_is_booted_where_it_is_asked_for_and_the_run_says_so(machine, world, monkeypatch):
+    own = SimpleNamespace(binary=Path("/cache/linux"), source="7.2.13-1", recipe="abc")
+    monkeypatch.setattr("fenceline.machines.virtual.build.find_kernel", lambda: own)
+    world.image.packages.write_text("")
+    assert machine.command(7)[0] == str(world.kernel), "that it is there is not enough"
+    monkeypatch.setenv("FENCELINE_UML_KERNEL", "own")
+    assert machine.command(7)[0] == "/cache/linux"
+    assert versions_in(world.image, "uml") == {"image": "k", "kernel": "7.2.13-1 abc"}
+
+
+@pytest.mark.parametrize(("choice", "words"), [("own", "fenceline kernel build"), ("mine", "say debian or own")])
+def test_a_kernel_that_is_asked_for_and_is_not_there(machine, monkeypatch, choice, words):
+    monkeypatch.setattr("fenceline.machines.virtual.build.find_kernel", lambda: None)
+    monkeypatch.setenv("FENCELINE_UML_KERNEL", choice)
+    with pytest.raises(HostError, match=f"FENCELINE_UML_KERNEL={choice}: .*{words}"):
+        machine.start()
 
 
 def test_a_kernel_without_seccomp(machine, world):

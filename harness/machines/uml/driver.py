@@ -16,7 +16,7 @@ from fenceline.machines.console import FileTail, why_ended
 from fenceline.machines.image import GuestImage
 from fenceline.machines.protocol import AgentStream, DriverContext, FileStream, MachineSpec
 from fenceline.machines.resets import RESET_STATUS, telling_of_resets
-from fenceline.machines.uml.kernel import kernel_in, settle
+from fenceline.machines.uml.kernel import kernel_for, settle
 
 
 class UmlMachine(MachineBase):
@@ -39,7 +39,7 @@ class UmlMachine(MachineBase):
         disks += [f"ubd{number}={path}" for number, path in enumerate(spec.disks, start=2)]
         cards = [f"vec{number}:transport=tap,ifname={nic.tap},mac={nic.mac},depth=64,gro=1"
                  for number, nic in enumerate(spec.nics)]
-        kernel = kernel_in(image)
+        kernel = kernel_for(image)
         seccomp = ["seccomp=on"] if kernel.seccomp else []
         return [str(kernel.binary), f"mem={spec.memory // 2**20}M", *seccomp, *disks, "root=/dev/ubda", "rw",
                 "rootfstype=ext4", "quiet", "con=null", "con0=fd:0,fd:1", "ssl=null", f"ssl0=null,fd:{agent_pipe}",
@@ -47,7 +47,7 @@ class UmlMachine(MachineBase):
                 "net.ifnames=0", "panic=0"]
 
     def _start(self) -> None:
-        kernel = kernel_in(self.image).binary
+        kernel = kernel_for(self.image).binary
         if not os.access(kernel, os.X_OK):
             raise HostError(f"can't start {kernel}: {'not executable' if kernel.exists() else 'No such file'}")
         self._close_stream()

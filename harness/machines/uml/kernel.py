@@ -4,22 +4,26 @@ Since Linux 6.16 UML runs guest processes under seccomp rather than ptrace, whic
 forks about seven times faster; Debian's stable releases lag behind.  So the package is
 taken from ``unstable``, together with the C library it was linked against, unpacked into
 the cache (nothing is installed on the host) and pointed at that library with patchelf.
+
+With ``FENCELINE_UML_KERNEL=own`` they run the one of ``fenceline kernel build`` instead.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import subprocess
 import tempfile
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.machines.debs import SUITE, private_apt, run_logged
+from fenceline.machines.kinds import CompilesKernel, kinds_that
 from fenceline.machines.uml.proof import UmlKernelError, prove
 
 if TYPE_CHECKING:
@@ -29,6 +33,8 @@ PACKAGES = ("user-mode-linux", "libc6")
 FOLDER = "uml"  # its place in a guest image
 HOST_BINARY = Path("/usr/bin/linux.uml")
 HOST_MODULES = Path("/usr/lib/uml/modules")
+CHOICE = "FENCELINE_UML_KERNEL"
+_DEBIAN, _OWN = "debian", "own"
 _DRAFT = "draft-"
 _LOADER = "lib/ld-linux-x86-64.so.2"  # beside the kernel
 
@@ -41,7 +47,7 @@ class UmlKernel:
     modules: Path  # holds kernel/, modules.dep, ...: goes to the guest's /usr/lib/modules
     version: str  # what `uname -r` says in the guest
     package: str  # Debian's version of user-mode-linux
-    source: str  # "unstable", "kept" (an earlier one of that) or "host"
+    source: str  # "unstable", "kept" (an earlier one of that), "host" or "own"
     seccomp: bool  # True if it was seen to boot with seccomp=on
 
 
@@ -50,6 +56,25 @@ def kernel_in(image: GuestImage) -> UmlKernel:
     folder, facts = image.folder / FOLDER, image.facts
     return UmlKernel(folder / "linux.uml", folder / "modules", facts["uml_kernel_version"],
                      facts.get("uml_package", ""), facts.get("uml_source", ""), facts["uml_is_seccomp"])
+
+
+def kernel_for(image: GuestImage) -> UmlKernel:
+    """The one that machines of ``image`` boot: that has it, unless the environment asks for our own, which has all
+    built in, and starts a program in half the time.
+
+    Raises:
+        HostError: it asks for what there is not.
+    """
+    choice, debians = os.environ.get(CHOICE) or _DEBIAN, kernel_in(image)
+    if choice == _DEBIAN:
+        return debians
+    if choice != _OWN:
+        raise HostError(f"{CHOICE}={choice}: say {_DEBIAN} or {_OWN}")
+    own = next(filter(None, (kind.compiled_kernel() for kind in kinds_that(CompilesKernel).values())), None)
+    if own is None:
+        raise HostError(f"{CHOICE}={_OWN}: it is not built yet: fenceline kernel build (10 to 30 minutes, once)")
+    return replace(debians, binary=own.binary, version=f"{own.source} {own.recipe}", package="", source=_OWN,
+                   seccomp=True)
 
 
 def settle(image: GuestImage) -> None:

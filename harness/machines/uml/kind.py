@@ -27,8 +27,8 @@ class Uml(RealTime):
         return 1
 
     def kernel(self, image: GuestImage) -> str:
-        from fenceline.machines.uml.kernel import kernel_in
-        return kernel_in(image).version
+        from fenceline.machines.uml.kernel import kernel_for
+        return kernel_for(image).version
 
     def put_kernel(self, folder: Path, final: Path, log: Path, say: Callable[[str], None]) -> ImageKernel:
         from fenceline.machines.uml.kernel import FOLDER, fetch_uml_kernel
@@ -40,8 +40,8 @@ class Uml(RealTime):
             "uml_source": kernel.source})
 
     def kernel_packages(self, image: GuestImage) -> Mapping[str, str]:
-        from fenceline.machines.uml.kernel import PACKAGES, kernel_in
-        return {PACKAGES[0]: kernel_in(image).package}
+        from fenceline.machines.uml.kernel import PACKAGES, kernel_for
+        return {PACKAGES[0]: package} if (package := kernel_for(image).package) else {}
 
     def describe_kernel(self, image: GuestImage) -> str:
         from fenceline.machines.uml.kernel import kernel_in

@@ -18,9 +18,6 @@ from fenceline.machines.virtual.nic import NetworkCard
 from fenceline.machines.virtual.vhost import Device
 from fenceline.machines.virtual.work import PROFILES, Work
 
-#: KiB that a disk in a guest's memory may grow to; taken as it is written. A built-in brd is told so here only.
-_MEMORY_DISK = 2 * 2**20
-
 
 class Kernel:
     """The process of a machine, from one power-on to the end of the power.
@@ -52,7 +49,7 @@ class Kernel:
                 f"time-travel=ext:{self.number}:{os.path.relpath(self.calendar.path, self.folder)}",
                 *devices,
                 "root=/dev/vda", "rw", "rootfstype=ext4", "quiet", "con=null", "con0=null,fd:1", "ssl=null",
-                f"umid={self.name}", "uml_dir=.", "net.ifnames=0", "panic=0", f"brd.rd_size={_MEMORY_DISK}",
+                f"umid={self.name}", "uml_dir=.", "net.ifnames=0", "panic=0",
                 "virtio_net.napi_tx=0",  # no interrupt for each frame that was sent
                 *self.arguments]
 
