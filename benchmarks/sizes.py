@@ -1,11 +1,12 @@
 """What a cluster costs by its size: time, CPU and memory, in virtual time; and what a larger one would need.
 
     .venv/bin/python -m benchmarks.sizes [--members 2 4 8] [--for 100] [--idle 10]
+    .venv/bin/python -m benchmarks.sizes --members 2 --memory 192M 256M 512M     # what a member can do with
 
 ``web-iscsi`` with so many members, one cluster after the other: power-on until it is whole, then ``--idle`` seconds in
 which nothing happens. Memory is the median over the members: what the machine takes of the host, and what Corosync
 (which locks its own) and all of Pacemaker have within. The last line goes on from the two largest as a power of the
-members (time, CPU), or a straight line (memory).
+members (time, CPU), or a straight line (memory). The observers' CPU is that of the harness without the world's devices.
 """
 
 from __future__ import annotations
@@ -15,10 +16,12 @@ import math
 import statistics
 import sys
 import tempfile
+from itertools import product
 from pathlib import Path
 
 from benchmarks.virtual_time import Run, part
 from fenceline.cluster.cluster import Cluster, ClusterOptions
+from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import make_clock
 from fenceline.model.load import load_topology, parse_topology
@@ -28,11 +31,12 @@ from fenceline.observe.log import EventLog
 _MIB = 1024  # KiB, as /proc counts
 _INSIDE = ("for name in corosync pacemaker; do "
            "ps -eo rss=,comm= | awk -v n=$name '$2 ~ n {s += $1} END {print s + 0}'; done")
-FIGURES = ("formed s", "real s", "CPU s", "CPU s / s idle", "machine MiB", "corosync MiB", "pacemaker MiB")
+FIGURES = ("formed s", "real s", "CPU s", "CPU s / s idle", "observers' of it", "machine MiB", "corosync MiB",
+           "pacemaker MiB")
 
 
-def with_members(count: int) -> Topology:
-    """``web-iscsi`` with ``count`` members, and the token that Corosync has for so many, up to sixteen."""
+def with_members(count: int, memory: str = "512M") -> Topology:
+    """``web-iscsi`` with ``count`` members of ``memory``, and Corosync's token for so many, up to sixteen."""
     raw = load_topology("web-iscsi").model_dump(mode="json", exclude_unset=True)
     if count > 8:  # as in web-16.yaml, which says why; a /24 has room for 16
         raw["stack"]["join"], raw["fencing"]["delay"] = 0.5, {}
@@ -42,19 +46,20 @@ def with_members(count: int) -> Topology:
         raw["services"]["web"]["failover_budget"] = 120
     members = [f"rs-{number:02d}" for number in range(1, count + 1)]
     others = {name: node for name, node in raw["nodes"].items() if node.get("role", "cluster") != "cluster"}
-    raw["name"], raw["nodes"] = f"web-{count}", dict.fromkeys(members, {}) | others
+    raw["name"], raw["nodes"] = f"web-{count}", dict.fromkeys(members, {"memory": memory}) | others
     raw["stack"] |= {"token": min(12.0, 3.0 + 0.65 * (count - 2))} | (
         {} if count == 2 else {"quorum": {"policy": "majority"}})
     raw["services"]["web"]["domain"]["nodes"] = members[:4]
     return parse_topology(raw, "benchmarks/sizes.py")
 
 
-def measure(count: int, idle: float) -> tuple[float, ...]:
-    """``FIGURES`` of a cluster of ``count``."""
-    run, topology = Run(), with_members(count)
+def measure(count: int, memory: str, idle: float) -> tuple[float, ...]:
+    """``FIGURES`` of a cluster of ``count`` members with ``memory`` each."""
+    run, topology = Run(), with_members(count, memory)
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock("virtual", seed=1))
         cluster = Cluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
+        run.count_steps_of(log.clock.calendar)
         try:
             with part(run, cluster, "formed"):
                 cluster.up()
@@ -65,9 +70,9 @@ def measure(count: int, idle: float) -> tuple[float, ...]:
             taken = [_resident(cluster.machines[node].pid) for node in topology.cluster_nodes]
         finally:
             cluster.down()
-    (_, virtual, real, guests, own, _), (_, _, _, idle_guests, idle_own, _) = run.parts
-    return (virtual, real, guests + own, (idle_guests + idle_own) / idle, statistics.median(taken),
-            *(statistics.median(one) for one in zip(*inside, strict=True)))
+    (_, virtual, real, guests, own, _), (_, _, _, idle_guests, idle_own, idle_world) = run.parts
+    return (virtual, real, guests + own, (idle_guests + idle_own) / idle, (idle_own - idle_world) / idle,
+            statistics.median(taken), *(statistics.median(one) for one in zip(*inside, strict=True)))
 
 
 def _resident(pid: int) -> float:
@@ -79,14 +84,19 @@ def main() -> int:
     """Runs the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--members", type=int, nargs="+", default=[2, 4, 8], metavar="N")
+    parser.add_argument("--memory", nargs="+", default=["512M"], metavar="SIZE", help="of each member")
     parser.add_argument("--for", dest="wanted", type=int, default=100, metavar="N", help="the size that is estimated")
     parser.add_argument("--idle", type=float, default=10.0, metavar="S")
     options = parser.parse_args()
-    print(f"{'members':>9}" + "".join(f"{name:>16}" for name in FIGURES), flush=True)
+    print(f"{'members':>9}{'memory':>8}" + "".join(f"{name:>17}" for name in FIGURES), flush=True)
     rows = {}
-    for count in options.members:
-        rows[count] = measure(count, options.idle)
-        print(f"{count:9}" + "".join(f"{figure:16.2f}" for figure in rows[count]), flush=True)
+    for count, memory in product(options.members, options.memory):
+        try:
+            rows[count] = measure(count, memory, options.idle)
+            told = "".join(f"{figure:17.2f}" for figure in rows[count])
+        except ClusterError as error:
+            told = f"  {error.message}"
+        print(f"{count:9}{memory:>8}{told}", flush=True)
     if len(rows) > 1:
         (less, one), (more, other) = sorted(rows.items())[-2:]
         found = []
@@ -96,7 +106,7 @@ def main() -> int:
             else:
                 power = math.log(after / before) / math.log(more / less)
                 found.append(after * (options.wanted / more) ** power)
-        print(f"{f'~{options.wanted}':>9}" + "".join(f"{figure:16.2f}" for figure in found))
+        print(f"{f'~{options.wanted}':>9}{'':8}" + "".join(f"{figure:17.2f}" for figure in found))
     return 0
 
 
