@@ -107,6 +107,16 @@ def wait_stopped(cluster: Site, nodes: Sequence[str], since_ns: int | None = Non
             raise
 
 
+def _are_missed(cluster: Site, nodes: Sequence[str]) -> bool:
+    """Whether others have quorum, and each of them misses one of ``nodes``. Their agents tell that by themselves; to
+    ask sixteen members' Pacemaker ten times a second until knet has its links took more than all else that they did."""
+    told = {other: cluster.agents.quorum_of(other) for other in cluster.topology.cluster_nodes
+            if other not in nodes and cluster.is_running(other)}
+    missed = [cluster.stack.members_seen_by(other).intersection(nodes).difference(quorum["members"])
+              for other, quorum in told.items() if quorum and quorum["quorate"]]
+    return bool(missed) and all(missed)
+
+
 def wait_joined(cluster: Site, nodes: Sequence[str]) -> float:
     """Waits until ``nodes`` are online members again; returns the seconds it took.
 
@@ -114,6 +124,8 @@ def wait_joined(cluster: Site, nodes: Sequence[str]) -> float:
         FaultError: one isn't in time.
     """
     def joined() -> bool:
+        if _are_missed(cluster, nodes):
+            return False
         try:
             return set(nodes) <= {member.name for member in cluster.stack.state().members
                                   if member.online and not member.pending}

@@ -1,5 +1,6 @@
 """Faults of the cluster software itself: what they run, what confirms them, and that they see when it is not so."""
 
+import contextlib
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -110,6 +111,14 @@ def test_a_member_that_is_about_to_join_has_not_joined(soft, monkeypatch):
     joining = replace(state, members=tuple(replace(member, pending=True) for member in state.members))
     monkeypatch.setattr(soft.stack, "state", lambda *_, **__: joining)
     with pytest.raises(FaultError, match="for rs-01 to be online again"):
+        wait_joined(soft, (NODE,))
+
+
+@pytest.mark.parametrize(("is_quorate", "members", "is_asked"), [
+    (True, ["rs-02"], False), (True, ["rs-01", "rs-02"], True), (False, [], True)])
+def test_the_cluster_is_not_asked_for_a_member_that_those_with_quorum_miss(soft, is_quorate, members, is_asked):
+    soft.quorum["rs-02"] = {"quorate": is_quorate, "members": members}
+    with contextlib.nullcontext() if is_asked else pytest.raises(FaultError, match="for rs-01 to be online again"):
         wait_joined(soft, (NODE,))
 
 
