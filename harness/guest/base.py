@@ -123,3 +123,9 @@ def _told_lines(topology: Topology, node: str) -> dict[str, tuple[str, str]]:
     if topology.nodes[node].role == "cluster" and topology.stack.unclean_log:
         found["unclean"] = topology.stack.unclean_log
     return found
+
+
+def seed_built_in(seed: Seed) -> None:
+    """For a kernel of which the image has no modules, so that its modprobe finds none: what the kernel has is built in;
+    what it has not, whoever wants to use it misses."""
+    seed.add("/usr/local/sbin/modprobe", "#!/bin/sh\nexit 0\n", 0o755)

@@ -12,6 +12,7 @@ import pytest
 
 from fenceline.cluster.guests import versions_in
 from fenceline.core.errors import HostError, MachineError
+from fenceline.guest.seed import Seed
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.machines import process
 from fenceline.machines.console import file_end
@@ -104,6 +105,9 @@ def test_our_own_kernel_is_booted_where_it_is_asked_for_and_the_run_says_so(mach
     monkeypatch.setenv("FENCELINE_UML_KERNEL", "own")
     assert machine.command(7)[0] == "/cache/linux"
     assert versions_in(world.image, "uml") == {"image": "k", "kernel": "7.2.13-1 abc"}
+    for driver, is_own in ((UmlDriver(world.context), True), (world.driver, False)):
+        driver.seed(seed := Seed())
+        assert ("/usr/local/sbin/modprobe" in seed.files) is (driver.boot_time > 0) is is_own
 
 
 @pytest.mark.parametrize(("choice", "words"), [("own", "fenceline kernel build"), ("mine", "say debian or own")])

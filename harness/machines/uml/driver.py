@@ -9,6 +9,7 @@ import subprocess
 import threading
 
 from fenceline.core.errors import HostError, MachineError
+from fenceline.guest.base import seed_built_in
 from fenceline.guest.seed import Seed
 from fenceline.machines import process
 from fenceline.machines.base import MachineBase
@@ -166,14 +167,18 @@ class UmlDriver:
 
     name = "uml"
     slowdown = 1.0
-    boot_time = 0.0
 
     def __init__(self, context: DriverContext) -> None:
         self._context = context
         self._machines: list[UmlMachine] = []
+        self._is_own = kernel_for(context.image).is_own
+        # ours boots in a second: a node would be back before a slow fencing device has said that it is gone
+        self.boot_time = 3.0 if self._is_own else 0.0
 
     def seed(self, seed: Seed) -> None:
-        """Its machines need nothing of their own."""
+        """With Debian's kernel its machines need nothing of their own."""
+        if self._is_own:
+            seed_built_in(seed)
 
     def session(self, node: str) -> None:
         """By SSH."""

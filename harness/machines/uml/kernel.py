@@ -50,6 +50,11 @@ class UmlKernel:
     source: str  # "unstable", "kept" (an earlier one of that), "host" or "own"
     seccomp: bool  # True if it was seen to boot with seccomp=on
 
+    @property
+    def is_own(self) -> bool:
+        """Whether it is the one of ``fenceline kernel build``, which has no modules."""
+        return self.source == _OWN
+
 
 def kernel_in(image: GuestImage) -> UmlKernel:
     """The one that ``image`` has; its modules are in the root file system."""

@@ -16,6 +16,7 @@ from pathlib import Path
 from fenceline.core.clock import Clock
 from fenceline.core.errors import MachineError, Timeout
 from fenceline.core.wait import Deadline
+from fenceline.guest.base import seed_built_in
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Result, wait_for_answer
 from fenceline.machines.virtual.console import Console
@@ -34,17 +35,9 @@ OOMScoreAdjust=-900
 """
 
 
-#: The image has no modules of this kernel, and its own modprobe finds none. What the kernel has is built in; what it
-#: has not, whoever wants to use it misses.
-_MODPROBE = """\
-#!/bin/sh
-exit 0
-"""
-
-
 def seed_shell(seed: Seed) -> None:
     """Lets the machine serve its command line from its boot on, on which modules are there already."""
-    seed.add("/usr/local/sbin/modprobe", _MODPROBE, 0o755)
+    seed_built_in(seed)
     seed.add(_PROGRAM, Path(__file__).with_name("shell.py").read_text(), 0o755)
     seed.add("/etc/systemd/system/fenceline-shell.service", _UNIT)
     seed.units.append("fenceline-shell.service")
