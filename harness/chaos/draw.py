@@ -44,12 +44,13 @@ _FACTORS = (0.5, 1.0, 1.0, 2.0)
 @dataclass(frozen=True)
 class Hit:
     """Where an action is expected to hit: the state, the fault, the role of its target; and ``beside`` what else is in
-    force then."""
+    force then. ``after`` are the faults of the schedule before it, each with its target's role."""
 
     state: str
     fault: str
     role: str
     beside: tuple[str, ...] = ()
+    after: tuple[tuple[str, str], ...] = ()
 
 
 #: How much one hit is preferred to another; 1 where nothing speaks for it.
@@ -331,7 +332,8 @@ class Repertoire:
         beside = tuple(sorted({other.action.fault for other in found
                                if other.action.at is not None and action.at is not None
                                and other.taken.begin <= action.at < other.taken.end}))
-        return Hit(self._state(action.at, action.after, found), action.fault, self._role_of[key], beside)
+        return Hit(self._state(action.at, action.after, found), action.fault, self._role_of[key], beside,
+                   tuple((other.hit.fault, other.hit.role) for other in found))
 
     def _state(self, at: float | None, after: str | None, found: Sequence[_Draft]) -> State:
         if at is None:

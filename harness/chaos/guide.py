@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from statistics import fmean
 
 from fenceline.chaos.chance import Chance
 from fenceline.chaos.draw import Hit, Repertoire
@@ -27,6 +28,7 @@ class Guide:
         self._pairs: Counter[tuple[str, str]] = Counter()
         self._triples: Counter[tuple[str, str, str]] = Counter()
         self._aimed: Counter[tuple[str, str, str]] = Counter()
+        self._orders: Counter[tuple[str, str, str, str]] = Counter()
         for hit, count in list(self.hits.items()):
             self._count(hit, count)
         self._corpus: list[Schedule] = []
@@ -39,12 +41,14 @@ class Guide:
 
     def prefer(self, hit: Hit) -> float:
         """How much ``hit`` is worth: the less, the more often it, its fault at all, and its fault beside what is in
-        force then were hit."""
+        force then were hit, and the more often it has come after the same faults."""
         # what is aimed at and never hit would be the rarest of all for ever
         known = max(counts[hit.state, hit.fault, hit.role] for counts in (self._triples, self._aimed))
         worth = 1.0 / (1 + known) ** 2 + 0.1 / (1 + self._faults[hit.fault])
         if hit.beside:
             worth += max(1.0 / (1 + self._pairs[hit.fault, other]) ** 2 for other in hit.beside)
+        if hit.after:  # what one fault leaves behind, a later one meets: in whatever state
+            worth *= fmean(1.0 / (1 + self._orders[order]) ** 2 for order in _orders_of(hit))
         # at rest everything is hit by itself: what is rare there need not be looked for
         return worth if hit.state != State.STEADY or hit.beside else 0.3 * worth
 
@@ -64,7 +68,9 @@ class Guide:
             schedule = repertoire.grow(base, seed, self.prefer)
         else:
             schedule = repertoire.draw(seed, length, driver, self.prefer)
-        self._aimed.update((hit.state, hit.fault, hit.role) for hit in repertoire.expected(schedule))
+        for hit in repertoire.expected(schedule):
+            self._aimed[hit.state, hit.fault, hit.role] += 1
+            self._orders.update(set(_orders_of(hit)))
         return schedule
 
     def _share_known(self) -> float:
@@ -87,3 +93,7 @@ class Guide:
         self._corpus.append(schedule)
         self._course_of[schedule.key] = key
         return True
+
+
+def _orders_of(hit: Hit) -> list[tuple[str, str, str, str]]:
+    return [(*before, hit.fault, hit.role) for before in hit.after]

@@ -76,6 +76,8 @@ class Course:
                 self._quorum[node], self._changed_ns = now, event.t_ns
         elif kind == "bmc.request" and data.get("action") in CUTTING and node is not None:
             self._shooting[node] = event.t_ns
+        elif kind == "bmc.done" and data.get("action") in CUTTING and self._power.get(node) == "off":
+            self._shooting.pop(node, None)  # it was off before: no power goes
         elif kind == "agent.start" and node is not None:
             self._forget(node)
         elif kind in ("mount", "address", "listen", "drbd.role") and node is not None:

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import fault, is_event
 from fenceline.faults.node import NodeFault, PowerOff
 from fenceline.faults.parameters import Number, Percent
@@ -23,6 +23,7 @@ FAMILY = ("Hardware, of machines in virtual time", "outside: in the devices", "t
 
 #: System calls that are timed to see how fast a CPU is; fewer of a slower one, so that it takes some 0.1 s.
 _CALLS = 10_000
+_MEASURED_WITHIN = 3.0  # s
 #: Of the slowness that is asked for, so much at least must be seen: what else the node does can only add to it.
 _SEEN = 0.9
 _TAKES = re.compile(r"([\d.e-]+) s,")  # dd's last line
@@ -48,21 +49,30 @@ class CpuSlow(NodeFault):
         cluster.machine(self.node).slow(self.times)
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        """Where nobody else is slow, the slowness is what the same calls take longer than on another machine."""
-        other = next(name for name in cluster.topology.nodes if name != self.node)
-        mine, theirs = self._call_s(cluster, self.node, self.times), self._call_s(cluster, other, 1.0)
+        """By what the same calls take longer than on a machine that no fault has hit, if there is one. A node that is
+        too slow to make them at all is not waited for: the fault would stay for minutes after its time."""
+        hit = {node for one in (cluster.faults.active if cluster.faults else ()) for node in one.fault.targets}
+        other = min((name for name in cluster.topology.nodes if name != self.node), key=hit.__contains__)
         own, its = (cluster.topology.nodes[node].slowness for node in (self.node, other))
+        theirs, took = self._calls(cluster, other, _MEASURED_WITHIN)
+        within = max(_MEASURED_WITHIN, self.times * took * own / its)
+        try:
+            mine, _ = self._calls(cluster, self.node, within)
+        except Timeout:
+            if not cluster.is_running(self.node):
+                raise
+            return {"times_at_least": round(within / took * its / own, 2)}
         seen = mine / theirs * its / own
         if seen < _SEEN * self.times:
             raise FaultError(f"not confirmed: a system call takes {mine * 1e6:.1f} us on {self.node}, and "
                              f"{theirs * 1e6:.1f} us on {other}")
         return {"times": round(seen, 2)}
 
-    def _call_s(self, cluster: Site, node: str, slowness: float) -> float:
-        """How long (s) a system call takes on ``node``."""
-        count = max(10, round(_CALLS / slowness))
-        said = cluster.session(node).run(f"dd if=/dev/zero of=/dev/null bs=1 count={count} 2>&1", within=600).out
-        return float(_TAKES.search(said)[1]) / (2 * count)  # reads and writes
+    def _calls(self, cluster: Site, node: str, within: float) -> tuple[float, float]:
+        """How long (s) a system call takes on ``node``, and the whole command that tells it."""
+        count, begun = max(10, round(_CALLS / self.times)), cluster.clock.now()
+        said = cluster.session(node).run(f"dd if=/dev/zero of=/dev/null bs=1 count={count} 2>&1", within=within).out
+        return float(_TAKES.search(said)[1]) / (2 * count), cluster.clock.now() - begun  # reads and writes
 
     def heal(self, cluster: Site) -> None:
         cluster.machine(self.node).slow(cluster.topology.nodes[self.node].slowness)

@@ -124,3 +124,15 @@ def test_in_a_take_over_guided_actions_aim_at_the_node_that_is_there(web):
              and one.actions[0].fault == "power-off" and "rs-02" in (one.actions[1].after or "")
              and one.actions[0].parameters["node"] != "rs-02" and sum(a.fault == "power-off" for a in one.actions) == 1]
     assert aimed and {action.parameters["node"] for action in aimed} == {"rs-02"}
+
+
+def test_guided_schedules_have_more_orders_of_two_faults(web):
+    few = Repertoire(web, Profile(ground="any", faults=dict.fromkeys(("reset", "standby", "dns-gone", "clock-step",
+                                                                      "service-kill", "stun"), 1)))
+
+    def orders(schedules) -> int:
+        return len({(before, hit.fault, hit.role) for one in schedules for hit in few.expected(one)
+                    for before in hit.after})
+    guide = Guide()
+    assert orders([guide.schedule(few, seed, 40) for seed in range(15)]) > orders(
+        [few.draw(seed, 40) for seed in range(15)])

@@ -78,6 +78,13 @@ def test_it_is_fencing_from_the_request_to_the_end_of_the_power(log):
     assert log.state is not State.FENCING
 
 
+def test_the_fencing_of_a_node_that_was_off_ends_with_the_answer(log):
+    log.at(0, A, "power.off", why="fault").at(2, A, "bmc.request", action="off")
+    assert log.state is State.FENCING
+    log.at(0.1, A, "bmc.done", action="off", ok=True)
+    assert log.state is not State.FENCING
+
+
 def test_the_part_of_the_group_that_comes_next_is_told(log):
     log.at(0, A, "power.off", why="fence").at(0, B, "quorum", quorate=True, members=[B]).silent()
     assert log.course.doing == "taking over: filesystem"
