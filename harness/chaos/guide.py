@@ -1,7 +1,7 @@
 """Guidance: what has seldom been hit is preferred, and schedules grow from those that took the cluster on a new course.
 
 It only weighs what chance draws: the seed still decides, and the schedule that comes of it is written down whole. The
-same seed and the same memory give the same schedule.
+same seed and the same memory, of what was hit and of what was drawn before, give the same schedule.
 """
 
 from __future__ import annotations
