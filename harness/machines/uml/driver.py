@@ -17,7 +17,7 @@ from fenceline.machines.console import FileTail, why_ended
 from fenceline.machines.image import GuestImage
 from fenceline.machines.protocol import AgentStream, DriverContext, FileStream, MachineSpec
 from fenceline.machines.resets import RESET_STATUS, telling_of_resets
-from fenceline.machines.uml.kernel import kernel_for, settle
+from fenceline.machines.uml.kernel import is_own_wanted, kernel_for, settle
 
 
 class UmlMachine(MachineBase):
@@ -171,7 +171,7 @@ class UmlDriver:
     def __init__(self, context: DriverContext) -> None:
         self._context = context
         self._machines: list[UmlMachine] = []
-        self._is_own = kernel_for(context.image).is_own
+        self._is_own = is_own_wanted()
         # ours boots in a second: a node would be back before a slow fencing device has said that it is gone
         self.boot_time = 3.0 if self._is_own else 0.0
 

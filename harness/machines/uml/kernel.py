@@ -50,11 +50,6 @@ class UmlKernel:
     source: str  # "unstable", "kept" (an earlier one of that), "host" or "own"
     seccomp: bool  # True if it was seen to boot with seccomp=on
 
-    @property
-    def is_own(self) -> bool:
-        """Whether it is the one of ``fenceline kernel build``, which has no modules."""
-        return self.source == _OWN
-
 
 def kernel_in(image: GuestImage) -> UmlKernel:
     """The one that ``image`` has; its modules are in the root file system."""
@@ -63,18 +58,28 @@ def kernel_in(image: GuestImage) -> UmlKernel:
                      facts.get("uml_package", ""), facts.get("uml_source", ""), facts["uml_is_seccomp"])
 
 
-def kernel_for(image: GuestImage) -> UmlKernel:
-    """The one that machines of ``image`` boot: that has it, unless the environment asks for our own, which has all
-    built in, and starts a program in half the time.
+def is_own_wanted() -> bool:
+    """Whether the environment asks for the kernel of ``fenceline kernel build``.
 
     Raises:
         HostError: it asks for what there is not.
     """
-    choice, debians = os.environ.get(CHOICE) or _DEBIAN, kernel_in(image)
-    if choice == _DEBIAN:
-        return debians
-    if choice != _OWN:
+    choice = os.environ.get(CHOICE) or _DEBIAN
+    if choice not in (_DEBIAN, _OWN):
         raise HostError(f"{CHOICE}={choice}: say {_DEBIAN} or {_OWN}")
+    return choice == _OWN
+
+
+def kernel_for(image: GuestImage) -> UmlKernel:
+    """The one that machines of ``image`` boot: that has it, unless the environment asks for our own, which has all
+    built in, and starts programs faster.
+
+    Raises:
+        HostError: it asks for what there is not.
+    """
+    debians = kernel_in(image)
+    if not is_own_wanted():
+        return debians
     own = next(filter(None, (kind.compiled_kernel() for kind in kinds_that(CompilesKernel).values())), None)
     if own is None:
         raise HostError(f"{CHOICE}={_OWN}: it is not built yet: fenceline kernel build (10 to 30 minutes, once)")
