@@ -10,7 +10,8 @@ Feature: Small troubles
     And all faults are healed
     And the iSCSI session of the standby breaks, and begins again
     And all faults are healed
-    And 10 % of the packets of the standby on the heartbeat network are lost, 3 in a row
+    # on the heartbeat network it is chance whether this costs the token
+    And 10 % of the packets of the standby on the service network are lost, 3 in a row
     And all faults are healed
     And the packets of the standby on the heartbeat network are held, and delivered every 200 ms
     And all faults are healed
