@@ -7,6 +7,7 @@
 which nothing happens. Memory is the median over the members: what the machine takes of the host, and what Corosync
 (which locks its own) and all of Pacemaker have within. The last line goes on from the two largest as a power of the
 members (time, CPU), or a straight line (memory). The observers' CPU is that of the harness without the world's devices.
+Exit status 1 if a size formed with none of the memories.
 """
 
 from __future__ import annotations
@@ -107,7 +108,7 @@ def main() -> int:
                 power = math.log(after / before) / math.log(more / less)
                 found.append(after * (options.wanted / more) ** power)
         print(f"{f'~{options.wanted}':>9}{'':8}" + "".join(f"{figure:17.2f}" for figure in found))
-    return 0
+    return int(rows.keys() != set(options.members))
 
 
 if __name__ == "__main__":
