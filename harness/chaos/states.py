@@ -33,7 +33,7 @@ class State(StrEnum):
 
     FENCING = "fencing"            # a fencing device was asked to cut somebody's power, and has not
     TAKING_OVER = "taking over"    # a service is on its way: part of it is somewhere, and nobody answers
-    FAILING_BACK = "failing back"  # likewise, and it comes to the node that it is at home on
+    FAILING_BACK = "failing back"  # likewise, and it comes from another node to the one that it is at home on
     NO_QUORUM = "without quorum"   # a member that runs has none
     DETECTING = "detecting"        # somebody is gone, and the others still count him in
     ELECTING = "electing"          # there is no coordinator
@@ -176,8 +176,9 @@ class Course:
         if moving is not None and self._ready:
             name, to, part = moving
             if to is not None or missing:
-                is_home = to is not None and to == self.topology.preferred_nodes(name)[0] and not missing
-                return (State.FAILING_BACK if is_home else State.TAKING_OVER), part
+                served_by = self._answers.get(name, (0, None))[1]
+                comes_home = to == self.topology.preferred_nodes(name)[0] and served_by != to and not missing
+                return (State.FAILING_BACK if comes_home else State.TAKING_OVER), part
         running = [node for node in self._members if self._is_running(node)]
         if any(not self._quorum[node][0] for node in running if node in self._quorum):
             return State.NO_QUORUM, ""

@@ -102,6 +102,11 @@ def test_what_comes_home_to_a_whole_cluster_fails_back(log):
     assert log.course.doing == "failing back: vip"
 
 
+def test_what_stops_at_home_does_not_fail_back(log):
+    log.holds(A, port=False).silent()
+    assert log.course.doing == "taking over: daemon"
+
+
 def test_a_member_without_quorum(log):
     log.at(0, B, "quorum", quorate=False, members=[B])
     assert log.state is State.NO_QUORUM
