@@ -85,8 +85,9 @@ class MemoryPressure(EndsByItself, _Load):
         def is_taken() -> bool:
             out = self._run(cluster, "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "
                             "awk -v o=$(cat /run/fenceline-oom) '$1 == \"oom_kill\" {print $2 - o}' /proc/vmstat; "
-                            "for p in $(pgrep stress-ng); do sed -n 's/^RssAnon:[^0-9]*\\([0-9]*\\) kB/\\1/p; "
-                            "s/^RssShmem:[^0-9]*\\([0-9]*\\) kB/\\1/p' /proc/$p/status; done")
+                            # one of them may have ended since it was listed
+                            "for p in $(pgrep stress-ng); do cat /proc/$p/status 2>/dev/null; done "
+                            "| awk '/^Rss(Anon|Shmem):/ {print $2}'")
             total, killed, *taken = (int(word) for word in out.split())
             seen.update(total_kib=total, taken_kib=sum(taken), oom_kills=killed)
             # more than there is ends in the kernel killing somebody: also an effect

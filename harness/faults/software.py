@@ -95,7 +95,8 @@ def wait_stopped(cluster: Site, nodes: Sequence[str], since_ns: int | None = Non
         OrderUndone: one still does.
         FaultError: that can't be asked any more.
     """
-    pattern = "|".join(cluster.stack.daemons.values())
+    serving = cluster.topology.stack.serving_daemons  # units of their own, which go on
+    pattern = "|".join(process for name, process in cluster.stack.daemons.items() if name not in serving)
     since_ns = cluster.clock.now_ns() if since_ns is None else since_ns
     for node in nodes:
         try:

@@ -10,7 +10,8 @@ from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults import make_fault
 from fenceline.faults.software import wait_joined
 from fenceline.machines.protocol import Power
-from tests.fakes import FakeCluster
+from fenceline.model.load import load_topology
+from tests.fakes import FakeCluster, make_cluster
 
 NODE, OTHER = "rs-01", "rs-02"
 
@@ -69,6 +70,15 @@ def test_software_is_stopped_and_started_on_all_at_once(soft):
     soft.faults.heal(active)
     assert all(soft.running.values())
     assert "systemctl --no-block start corosync pacemaker" in _commands(soft, OTHER)
+
+
+def test_a_proxy_that_goes_on_is_not_waited_for_when_keepalived_is_stopped(tmp_path):
+    """Seen: 90 s were waited for HAProxy, which nobody had stopped, and the run was INVALID."""
+    with make_cluster(load_topology("haproxy-keepalived"), tmp_path) as cluster:
+        cluster.stack.daemons = cluster.topology.stack.daemons(cluster.topology)
+        cluster.sessions["lb1"].answer = lambda command: int(command[0] == "pgrep" and "haproxy" not in command[-1])
+        cluster.faults.inject(make_fault("software-stop", nodes=("lb1",)))
+        assert _commands(cluster, "lb1") == ["systemctl --no-block stop keepalived", "pgrep -x keepalived"]
 
 
 def test_software_that_does_not_stop(soft):
