@@ -131,6 +131,8 @@ class Repertoire:
                 prefer: Prefer | None) -> list[_Draft]:
         found = list(drafts)
         now = begin or chance.between(*self.profile.rest)
+        if not found and now >= length:  # an episode that is shorter than a rest would prove nothing
+            now = round(length / 2, 1)
         while now < length:
             draft = self._next(chance, found, now, length, prefer)
             if draft is not None:

@@ -55,6 +55,11 @@ def test_some_faults_stay_where_the_profile_says_so_and_none_that_is_over_by_its
     assert all(action.lasts for action in drawn(0))
 
 
+def test_an_episode_that_is_shorter_than_the_rest_has_an_action_all_the_same(web):
+    power = Repertoire(web, load_profile("power"))
+    assert all(power.draw(seed, 8.0).actions for seed in range(50))
+
+
 def test_what_stays_takes_away_until_the_end(web):
     stays = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "at": 5})
     assert Repertoire(web, load_profile("power")).taken(stays, 60).end == 60
