@@ -4,15 +4,11 @@ from __future__ import annotations
 
 import argparse
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from fenceline.commands.cluster import absolute, say
 from fenceline.core.errors import HostError
 from fenceline.core.project import project_here
 from fenceline.lab import control
-
-if TYPE_CHECKING:
-    from fenceline.machines.kinds import CompilesKernel
 
 
 def doctor(args: argparse.Namespace) -> int:
@@ -99,28 +95,21 @@ def image_key(args: argparse.Namespace) -> int:
     return 0
 
 
-def _compiling() -> CompilesKernel:
-    """The kind of machines whose kernel is compiled here."""
-    from fenceline.machines.kinds import CompilesKernel, kinds_that
-
-    found = next(iter(kinds_that(CompilesKernel).values()), None)
-    if found is None:
-        raise HostError("no driver of machines that is installed has its kernel compiled")
-    return found
-
-
 def kernel_build(args: argparse.Namespace) -> int:
     """Builds the kernel of machines in virtual time unless it is cached."""
     from fenceline.core.progress import Progress
+    from fenceline.machines.kinds import compiling
 
-    kernel = _compiling().compile_kernel(Progress(say))
+    kernel = compiling().compile_kernel(Progress(say))
     print(f"path:   {kernel.binary}\nsource: {kernel.source}\nkey:    {kernel.recipe}")
     return 0
 
 
 def kernel_path(args: argparse.Namespace) -> int:
     """Prints where the kernel of machines in virtual time is."""
-    kind = _compiling()
+    from fenceline.machines.kinds import compiling
+
+    kind = compiling()
     kernel = kind.compiled_kernel()
     if kernel is None:
         raise HostError(f"the kernel {kind.kernel_key()} is not in the cache; build it: fenceline kernel build")
@@ -130,7 +119,9 @@ def kernel_path(args: argparse.Namespace) -> int:
 
 def kernel_key(args: argparse.Namespace) -> int:
     """Prints the key of the kernel's recipe of this installation."""
-    print(_compiling().kernel_key())
+    from fenceline.machines.kinds import compiling
+
+    print(compiling().kernel_key())
     return 0
 
 

@@ -130,6 +130,18 @@ class LeavesThings(Protocol):
 T = TypeVar("T")
 
 
+def compiling() -> CompilesKernel:
+    """The kind of machines whose kernel is compiled here.
+
+    Raises:
+        HostError: none is installed.
+    """
+    found = next(iter(kinds_that(CompilesKernel).values()), None)
+    if found is None:
+        raise HostError("no driver of machines that is installed has its kernel compiled")
+    return found
+
+
 def kinds_that(ability: type[T]) -> dict[str, T]:
     """The kinds of machines with an ``ability``: one of this module's protocols."""
     return {name: kind for name, kind in DRIVERS.items() if isinstance(kind, ability)}
