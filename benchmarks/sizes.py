@@ -20,6 +20,7 @@ import tempfile
 from itertools import product
 from pathlib import Path
 
+from benchmarks.memory import taken_mib
 from benchmarks.virtual_time import Run, part
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import ClusterError
@@ -68,17 +69,12 @@ def measure(count: int, memory: str, idle: float) -> tuple[float, ...]:
                 cluster.clock.sleep(idle)
             inside = [[int(word) / _MIB for word in cluster.session(node).run(_INSIDE).out.split()]
                       for node in topology.cluster_nodes]
-            taken = [_resident(cluster.machines[node].pid) for node in topology.cluster_nodes]
+            taken = [taken_mib(cluster.machines[node].pid) for node in topology.cluster_nodes]
         finally:
             cluster.down()
     (_, virtual, real, guests, own, _), (_, _, _, idle_guests, idle_own, idle_world) = run.parts
     return (virtual, real, guests + own, (idle_guests + idle_own) / idle, (idle_own - idle_world) / idle,
             statistics.median(taken), *(statistics.median(one) for one in zip(*inside, strict=True)))
-
-
-def _resident(pid: int) -> float:
-    """MiB of the host that the memory of the machine ``pid`` takes: a file with holes, the largest that it has open."""
-    return max(path.stat().st_blocks for path in Path(f"/proc/{pid}/fd").iterdir()) * 512 / 2**20
 
 
 def main() -> int:
