@@ -163,3 +163,26 @@ Feature: What somebody left behind, and figures that are too small
     And the promise "liveness at the end" is expected to break
     When the active node receives at most 16 kbit/s on the service network
     Then the promise "liveness at the end" is broken within 40 seconds
+
+  # Found by chaos. A monitor's first result and its failure have one call id, and the scheduler orders them by the node's
+  # clock (last-rc-change, in pe__is_newer_op of lib/pengine): "running", from the future, stays the later one.
+  @known_bad
+  Scenario: The clock was set back since the service started, and its failure is seen and not recovered
+    Given the topology "web-iscsi" is up and "web" is answering
+    And the promise "liveness at the end" is expected to break
+    When the clock of the standby jumps forward by 300 seconds
+    And "web" is moved to the standby
+    And 5 seconds pass
+    And the fault "clock-step" is healed
+    And the process of "web" is killed
+    Then the promise "liveness at the end" is broken within 60 seconds
+
+  @twin
+  Scenario: The clock was set back before the service started, and its failure is recovered
+    Given the topology "web-iscsi" is up and "web" is answering
+    When the clock of the standby jumps forward by 300 seconds
+    And the fault "clock-step" is healed
+    And "web" is moved to the standby
+    And 5 seconds pass
+    And the process of "web" is killed
+    Then "web" answers within 30 seconds
