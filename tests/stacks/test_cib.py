@@ -316,3 +316,9 @@ def test_remote_nodes():
     assert pairs(connection)["server"] == "10.78.1.31"
     assert pairs(primitive(root, "fence-remote1"))["pcmk_host_list"] == "remote1"
     assert locations(root, "web")["remote1"] == "300"
+
+
+def test_a_virtual_machine_is_itself_ordered_after_its_images_as_a_group_does_not_order_a_migration():
+    """Seen: it was migrated to a host that had just joined, nine seconds before that had mounted them."""
+    orders = {(one.get("first"), one.get("then")) for one in cib(load_topology("kvm-machines")).iter("rsc_order")}
+    assert {("images-clone", "guest-1-daemon"), ("images-clone", "guest-2-daemon")} <= orders

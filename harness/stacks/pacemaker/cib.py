@@ -31,7 +31,7 @@ from fenceline.stacks.pacemaker.elements import (
 )
 from fenceline.stacks.pacemaker.fencing import add_devices, add_levels
 from fenceline.stacks.pacemaker.ping import add_ping
-from fenceline.stacks.pacemaker.placement import bonds, on_fail, recovery_meta
+from fenceline.stacks.pacemaker.placement import before_migration, bonds, on_fail, recovery_meta
 from fenceline.stacks.pacemaker.remote import add_connections
 from fenceline.storage.mounting import mount_of
 
@@ -78,6 +78,8 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
         if service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints:
             dlm.add_constraints(constraints, resource_of(topology, name))
         constraints.extend(bonds(topology, name))
+        if is_machine(service):
+            constraints.extend(before_migration(topology, name, resource_name(name, service.daemon, service.group)))
     add_ping(resources, constraints, topology)
     add_levels(configuration, topology)
     defaults = ET.SubElement(configuration, "rsc_defaults")

@@ -34,3 +34,11 @@ def bonds(topology: Topology, name: str) -> Iterator[ET.Element]:
                                *((other, "-INFINITY", "apart-from") for other in service.apart_from)):
         yield ET.Element("rsc_colocation", {"id": f"{name}-{word}-{other}", "rsc": own,
                                             "with-rsc": resource_of(topology, other), "score": score})
+
+
+def before_migration(topology: Topology, name: str, machine: str) -> Iterator[ET.Element]:
+    """What the service ``name`` comes after, once more for its resource ``machine``. An order of a group does not hold
+    for the live migration of a member: it would go to a node that has just joined before its file system is there."""
+    for first in topology.services[name].after:
+        yield ET.Element("rsc_order", {"id": f"{machine}-after-{first}", "first": resource_of(topology, first),
+                                       "then": machine, "kind": "Mandatory"})
