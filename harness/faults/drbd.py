@@ -33,7 +33,8 @@ FAMILY = (
     "the rule is deleted, the disk attached again, a split brain repaired; DRBD then copies what differs")
 
 _NOTICED = 10.0  # s beyond DRBD's own times within which it says what has become of it
-_SYNCED = 120.0  # s for a whole disk, where DRBD itself says how fast
+_SYNCED = 120.0  # s, beside what the copying takes
+_LEAST_RATE = 250 * 1024  # bytes/s that a resync keeps under load where DRBD chooses: c-min-rate of drbd.conf(5)
 #: Data and metadata, written and read, and resync: bits of enable_faults, see drbd_int.h.
 _ALL_IO = 0b111111
 _FAULTS = "/sys/module/drbd/parameters"
@@ -160,7 +161,7 @@ class _OneReplica(OnNode):
 
     def confirm_healed(self, cluster: Site) -> dict[str, Any]:
         one = settings(cluster, self.resource)
-        within = _SYNCED + (one.size / one.resync_rate if one.resync_rate else 0.0)
+        within = _SYNCED + one.size / (one.resync_rate or _LEAST_RATE)
         waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), within,
                               f"both replicas of {self.resource} to be the same", FaultError)
         return {"disks": "UpToDate", "waited_s": round(waited, 3)}

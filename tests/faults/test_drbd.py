@@ -142,12 +142,14 @@ def test_a_failed_disk(cluster):
         broken.confirm_healed(cluster)
 
 
-def test_a_replica_that_is_filled_slowly_has_the_time_that_this_takes(tmp_path):
-    """Seen: 64M at 500k a second, and BROKEN after two minutes, as the fault "could not be healed"."""
-    slow = load_changed("ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": "512k"}]}}, "a test")
+@pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382)])
+def test_a_replica_that_is_filled_slowly_has_the_time_that_this_takes(tmp_path, rate, seconds):
+    """Seen: 64M at 500k a second, and BROKEN after two minutes, as the fault "could not be healed". Left to itself,
+    DRBD did 800k beside a database."""
+    slow = load_changed("ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test")
     with make_cluster(slow, tmp_path) as made:
         made.drbd[OTHER]["disk"] = "Inconsistent"
-        with pytest.raises(FaultError, match=r"waited 248 s for both replicas of r0 to be the same"):
+        with pytest.raises(FaultError, match=f"waited {seconds} s for both replicas of r0 to be the same"):
             fault("drbd-resync").confirm_healed(made)
 
 
