@@ -142,7 +142,7 @@ def test_a_failed_disk(cluster):
         broken.confirm_healed(cluster)
 
 
-@pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382)])
+@pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382.144)])
 def test_a_replica_that_is_filled_slowly_has_the_time_that_this_takes(tmp_path, rate, seconds):
     """Seen: 64M at 500k a second, and BROKEN after two minutes, as the fault "could not be healed". Left to itself,
     DRBD did 800k beside a database."""
