@@ -55,6 +55,14 @@ class Night:
         return Counter(entry.outcome.verdict for entry in self.entries if entry.outcome is not None)
 
     @property
+    def tally(self) -> str:
+        """The same in words: "9 episodes: 7 PASS, 1 FAIL, 1 not played to its end"."""
+        words = [f"{count} {verdict}" for verdict, count in self.counts.most_common()]
+        if cut_off := len(self.entries) - self.counts.total():
+            words.append(f"{cut_off} not played to {'its' if cut_off == 1 else 'their'} end")
+        return f"{len(self.entries)} episodes: {', '.join(words)}"
+
+    @property
     def too_little(self) -> str | None:
         """Why too little was proven, in words; None if enough was."""
         counts = self.counts

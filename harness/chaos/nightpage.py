@@ -18,8 +18,7 @@ def page_of(night: Night, memory: Memory, folder: Path) -> str:
     """The page of ``night``, to be written into ``folder``."""
     counts = memory.triples()
     states, faults = [str(state) for state in State], sorted({fault for _, fault, _ in counts})
-    notes = [f"{len(night.entries)} episodes: " + ", ".join(
-        f"{count} {verdict}" for verdict, count in night.counts.most_common())]
+    notes = [night.tally]
     if night.too_little:
         notes.append(f"Too little was proven: {night.too_little}.")
     rows = [_row(finding, "new" if finding.is_new else "known", folder) for finding in night.findings]

@@ -140,7 +140,7 @@ def write_night(folder: Path, ledger: Ledger, history: Path, least: int, again: 
               f"           {finding.folder}" + (f"\n           played again, {finding.again}" if finding.again else ""))
     for finding in night.gone:
         print(f"gone       {finding.topology}: {finding.kind}, last in {finding.last}")
-    print(f"{len(entries)} episodes: " + ", ".join(f"{count} {verdict}" for verdict, count in night.counts.items()))
+    print(night.tally)
     if night.too_little:
         print(f"too little was proven: {night.too_little}")
     print(folder / "report.html")

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import xml.etree.ElementTree as ET
 from collections import Counter
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -292,6 +293,12 @@ def test_too_little_is_told(tmp_path):
         found = take_stock("night", list(night.ledger.entries()), memory)
     assert found.status == 3 and found.too_little == (
         "0 of 1 episodes passed or failed; at least 1 were wanted (1 BROKEN)")
+
+
+def test_an_episode_that_was_cut_off_is_counted_as_that(tmp_path):
+    found, _ = stock(tmp_path, "night-1", {"1": "fail"})
+    cut_off = replace(found, entries=(*found.entries[:-1], replace(found.entries[-1], outcome=None)))
+    assert cut_off.tally == "6 episodes: 4 PASS, 1 FAIL, 1 not played to its end"
 
 
 def test_junit_counts_them(tmp_path):
