@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import queue
 import re
 import shutil
@@ -26,21 +27,20 @@ TOPOLOGY = load_topology("kvm-machines")
 GUEST = TOPOLOGY.services["guest-1"]
 
 
-def ask(port: int, request: str) -> str:
-    with socket.create_connection(("127.0.0.1", port), PATIENCE) as sock:
-        sock.settimeout(PATIENCE)
+def ask(port: int, request: str, within: float = PATIENCE) -> str:
+    with socket.create_connection(("127.0.0.1", port), within) as sock:
         sock.sendall(request.encode())
         return b"".join(iter(lambda: sock.recv(65536), b"")).decode()
 
 
 @contextlib.contextmanager
-def running(folder, port):
-    """A machine whose image and host's name are in ``folder``; its port 80 is ``port`` here."""
+def running(folder, port, *more):
+    """A machine whose image and host's name are in ``folder``; its port 80 is ``port`` here. ``more`` is for QEMU."""
     disks = [f"file={folder / name},format=raw,if=virtio,readonly={told}" for name, told in (
         ("image", "off"), ("host", "on"))]
     qemu = subprocess.Popen(["qemu-system-x86_64", "-accel", "tcg", "-M", "pc", "-m", "32", "-nodefaults", "-display",
                              "none", "-netdev", f"user,id=n,hostfwd=tcp:127.0.0.1:{port}-:80", "-device",
-                             "virtio-net-pci,netdev=n,romfile=", "-drive", disks[0], "-drive", disks[1]])
+                             "virtio-net-pci,netdev=n,romfile=", "-drive", disks[0], "-drive", disks[1], *more])
     try:
         yield
     finally:
@@ -48,25 +48,39 @@ def running(folder, port):
         qemu.wait()
 
 
-@pytest.mark.skipif(shutil.which("qemu-system-x86_64") is None, reason="there is no QEMU")
-def test_a_machine_keeps_what_it_acknowledged_and_says_who_runs_it(tmp_path):
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        return free.getsockname()[1]
+
+
+def until(look) -> None:
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        with contextlib.suppress(OSError):
+            if look():
+                return
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+
+
+@pytest.fixture
+def disks(tmp_path):
+    if shutil.which("qemu-system-x86_64") is None:
+        pytest.skip("there is no QEMU")
     image = bytearray(program().ljust(4 << 20, b"\0"))
     settings = b"10.0.2.15 80 1\n"
     image[100 * 512:100 * 512 + len(settings)] = settings
     (tmp_path / "image").write_bytes(image)
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    said = []
+    (tmp_path / "host").write_bytes(bytes(512))
+    return tmp_path
+
+
+def test_a_machine_keeps_what_it_acknowledged_and_says_who_runs_it(disks):
+    port, said = free_port(), []
     for host in ("host-01", "host-02"):
-        (tmp_path / "host").write_bytes(f"{host}\n".encode().ljust(512, b"\0"))
-        with running(tmp_path, port):
-            deadline = time.monotonic() + PATIENCE
-            while True:
-                with contextlib.suppress(OSError):
-                    if f"X-Node: {host}\r\n" in ask(port, "GET / HTTP/1.0\r\n\r\n"):
-                        break
-                assert time.monotonic() < deadline
-                time.sleep(0.05)
+        (disks / "host").write_bytes(f"{host}\n".encode().ljust(512, b"\0"))
+        with running(disks, port):
+            until(lambda host=host: f"X-Node: {host}\r\n" in ask(port, "GET / HTTP/1.0\r\n\r\n"))
             for _ in range(100):
                 number = len(said) + 1
                 assert ask(port, f"POST /append HTTP/1.0\r\nContent-Length: 3\r\n\r\n{number}").startswith(
@@ -74,6 +88,39 @@ def test_a_machine_keeps_what_it_acknowledged_and_says_who_runs_it(tmp_path):
                 said.append(f"{number} {host} {(number - 1) % 100 + 1}")
             # more than one packet
             assert ask(port, "GET /ledger HTTP/1.0\r\n\r\n").partition("\r\n\r\n")[2].splitlines() == said
+
+
+def command(monitor, name: str, arguments=None):
+    """What QEMU answers at the socket ``monitor``; see its docs/interop/qmp-spec."""
+    with socket.socket(socket.AF_UNIX) as sock, sock.makefile() as lines:
+        sock.settimeout(PATIENCE)
+        sock.connect(str(monitor))
+        sock.sendall(json.dumps({"execute": "qmp_capabilities"}).encode()
+                     + json.dumps({"execute": name, "arguments": arguments or {}}).encode())
+        answers = (told for told in map(json.loads, lines) if told.keys() & {"return", "error"})
+        return [next(answers), next(answers)][1]["return"]
+
+
+def test_all_that_a_machine_writes_while_it_is_migrated_arrives(disks):
+    """Seen: it came with an old stack, and QEMU ended. Eight pages were stale each time, without ``empty_tlb``."""
+    port, old, new = free_port(), disks / "old", disks / "new"
+    with (running(disks, port, "-qmp", f"unix:{old},server=on,wait=off"),
+          running(disks, free_port(), "-qmp", f"unix:{new},server=on,wait=off", "-S", "-incoming", "defer")):
+        until(lambda: ask(port, "GET / HTTP/1.0\r\n\r\n") and command(new, "query-status"))
+        command(new, "migrate-incoming", {"uri": f"unix:{disks}/way"})
+        # in several rounds
+        command(old, "migrate-set-parameters", {"max-bandwidth": 4_000_000, "downtime-limit": 15})
+        command(old, "migrate", {"uri": f"unix:{disks}/way"})
+
+        def has_arrived() -> bool:
+            with contextlib.suppress(TimeoutError):
+                ask(port, "POST /append HTTP/1.0\r\nContent-Length: 1\r\n\r\n1", 0.2)
+            return command(new, "query-status")["status"] == "paused"
+        until(has_arrived)
+        for monitor in old, new:
+            command(monitor, "pmemsave", {"val": 0, "size": 2 << 20, "filename": f"{monitor}.memory"})
+    left, came = (disks / "old.memory").read_bytes(), (disks / "new.memory").read_bytes()
+    assert [hex(at) for at in range(0, len(left), 4096) if left[at:at + 4096] != came[at:at + 4096]] == []
 
 
 def test_who_gets_it():

@@ -48,9 +48,19 @@ void machine_start(void)
         out8(words[i][0], words[i][1]);
 }
 
+/* QEMU 7.2's emulation notes only the first write to a page that is in its TLB, so a live migration leaves behind what
+   is written there again: seen as a stack of seconds before. It empties the TLB when write protection is switched, which
+   means nothing else without paging. */
+static void empty_tlb(void)
+{
+    u32 control;
+    asm volatile("mov %%cr0, %0; xor $0x10000, %0; mov %0, %%cr0" : "=r"(control) : : "memory");
+}
+
 void machine_wait(int (*is_there)(void))
 {
     for (;;) {
+        empty_tlb();
         asm volatile("cli" : : : "memory");
         if (is_there())
             break;
