@@ -119,7 +119,10 @@ class Player:
             self.scene.clock.sleep(left())
 
     def _end(self, threads: list[Task], armed: list[Anchored]) -> None:
-        deadline_ns = self.scene.clock.now_ns() + round(_ENDS_WITHIN * self.scene.cluster.driver.slowdown * 1e9)
+        cluster = self.scene.cluster
+        slow = [active.fault.heals_within(cluster) for active in cluster.faults.active
+                if hasattr(active.fault, "heals_within")]
+        deadline_ns = self.scene.clock.now_ns() + round((_ENDS_WITHIN * cluster.driver.slowdown + sum(slow)) * 1e9)
 
         def left() -> float:
             return max(0.0, (deadline_ns - self.scene.clock.now_ns()) / 1e9)

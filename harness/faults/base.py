@@ -31,9 +31,10 @@ class Fault(Protocol):
     raise ``FaultError`` where it is not so. ``heal`` works on a node that is hung, fenced or cut off, and may be
     repeated. ``claims(topology)`` says what it holds meanwhile (``fenceline.faults.claims``), ``needs`` what there
     must be of the topology, the host and the guests (``fenceline.faults.fitting``, ``fenceline.faults.requirements``).
-    One that ends by itself says so by ``lasts`` (``ending``). ``says`` and ``heal_says`` are
-    its sentences (``fenceline.faults.says``); where the latter are said though none is in force, its
-    ``heal_other(cluster, **parameters)``, if it has one, undoes what else had that effect, and says whether it could.
+    One that ends by itself says so by ``lasts`` (``ending``), one whose healing may take longer than a boot by
+    ``heals_within(cluster)``, in s. ``says`` and ``heal_says`` are its sentences (``fenceline.faults.says``); where the
+    latter are said though none is in force, its ``heal_other(cluster, **parameters)``, if it has one, undoes what else
+    had that effect, and says whether it could.
     ``samples`` are the parameters by which it is shown what it costs (``fenceline.steps.fault_costs``),
     ``drawn`` those by which chaos draws it, where that is not all of them: none, where it is a defect, under which no
     cluster keeps its promises. ``on_serving`` True: it is always drawn for "the node that serves now", as it has no

@@ -159,10 +159,12 @@ class _OneReplica(OnNode):
             and event.data["disk"] in states), 20, f"{self.node}'s disk of {self.resource} to be "
             f"{' or '.join(states)}", since_ns)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def heals_within(self, cluster: Site) -> float:
         one = settings(cluster, self.resource)
-        within = _SYNCED + one.size / (one.resync_rate or _LEAST_RATE)
-        waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), within,
+        return _SYNCED + one.size / (one.resync_rate or _LEAST_RATE)
+
+    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+        waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), self.heals_within(cluster),
                               f"both replicas of {self.resource} to be the same", FaultError)
         return {"disks": "UpToDate", "waited_s": round(waited, 3)}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import time
 from pathlib import Path
@@ -14,7 +15,7 @@ from fenceline.chaos.memory import remembered
 from fenceline.chaos.play import Player, play_chaos
 from fenceline.chaos.schedule import SCHEDULE, ScheduleError, load_schedule, parse_schedule
 from fenceline.cluster.cluster import ClusterOptions
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
 from fenceline.judge.evidence import _judge_chaos, _judge_faults
@@ -97,6 +98,16 @@ def test_one_without_a_time_stays_for_the_scene_to_settle_with(stage, tickle, he
                            {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}, length=0.5),
            heals_all=heals_all).play()
     assert [active.fault.node for active in stage.cluster.faults.active] == left
+
+
+@pytest.mark.parametrize("is_said", [True, False])
+def test_a_long_healing_is_waited_for_where_its_fault_says_so(stage, tickle, monkeypatch, is_said):
+    """Seen: BROKEN, as a replica was still being filled after four minutes."""
+    monkeypatch.setattr(FAULTS["tickle"], "heal", lambda self, cluster: cluster.clock.sleep(300))
+    if is_said:
+        monkeypatch.setattr(FAULTS["tickle"], "heals_within", lambda self, cluster: 300.0, raising=False)
+    with contextlib.nullcontext() if is_said else pytest.raises(ClusterError, match="did not end"):
+        Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1})).play()
 
 
 def test_a_moment_is_waited_for(stage, tickle):
