@@ -41,7 +41,8 @@ class Failures:
 
 @dataclass(frozen=True)
 class Night:
-    """A night called ``name``. ``gone`` are findings of the night before that were not made again."""
+    """A night called ``name``. ``gone`` are findings of the night before that were not made again, though
+    episodes on their topology were judged."""
 
     name: str
     entries: tuple[Episode, ...]
@@ -100,7 +101,10 @@ def take_stock(name: str, entries: Sequence[Episode], memory: Memory, least: int
     every = memory.findings()
     earlier = sorted({night for night, *_ in every if night < name})
     findings = [replace(_finding(every, *kind, name), again=again.get(kind, "")) for kind in sorted(kinds)]
-    before = [(topology, kind) for night, topology, kind, *_ in every if earlier and night == earlier[-1]]
+    judged = {topology_of_entry(entry) for entry in entries
+              if entry.outcome is not None and entry.outcome.verdict in (Verdict.PASS, Verdict.FAIL)}
+    before = [(topology, kind) for night, topology, kind, *_ in every
+              if earlier and night == earlier[-1] and topology in judged]
     gone = [_finding(every, topology, kind, earlier[-1]) for topology, kind in before if (topology, kind) not in kinds]
     return Night(name, tuple(entries), tuple(sorted(findings, key=lambda one: (not one.is_new, -one.count))),
                  tuple(gone), least)

@@ -301,6 +301,12 @@ def test_an_episode_that_was_cut_off_is_counted_as_that(tmp_path):
     assert cut_off.tally == "6 episodes: 4 PASS, 1 FAIL, 1 not played to its end"
 
 
+def test_nothing_is_gone_from_a_topology_that_was_not_played(tmp_path):
+    stock(tmp_path, "night-1", {"1": "fail"})
+    with remembered(tmp_path / "history.sqlite") as memory:
+        assert memory.findings() and take_stock("night-2", [], memory).gone == ()
+
+
 def test_junit_counts_them(tmp_path):
     found, _ = stock(tmp_path, "night-1", {"1": "fail", "2": "die"})
     suite = ET.fromstring(junit(found))
