@@ -12,6 +12,7 @@ from fenceline.judge.exclusive import BMC_TOLERANCE_NS, CUTTING
 from fenceline.judge.faultlog import fault_records
 from fenceline.judge.history import OFF, History
 from fenceline.judge.impairment import impairments, stretches
+from fenceline.judge.remotes import is_fenced_and_not_back
 from fenceline.model.cost import Cost
 from fenceline.model.event import Event
 
@@ -81,6 +82,8 @@ def lost_remotes(history: History) -> Iterator[Loss]:
             if not is_lost:
                 continue
             (since_ns, until_ns, _), *more = found
+            if is_fenced_and_not_back(history, remote, since_ns):
+                continue
             until_ns = more[-1][1] if more else until_ns
             seen = history.between(since_ns, since_ns)[0]
             fenced_ns = _fenced(history, remote, seen, _words(history, remote))

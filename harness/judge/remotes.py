@@ -5,13 +5,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fenceline.judge.history import History
+from fenceline.core.clock import SECOND
+from fenceline.judge.history import History, part_keys
 from fenceline.model.cost import Cost
 from fenceline.model.event import Event
 
 #: What Pacemaker takes (s) to give up the connection to a remote node: it moves, stops and starts it, each in vain;
 #: then it fences the node (seen: 107 s).
 CONNECTION_S = 120.0
+#: And to connect to one that has booted: twice our ``reconnect_interval``.
+_CONNECTS_S = 10.0
 
 
 def spared(history: History, cost: Cost, begin_ns: int, end_ns: int) -> Cost:
@@ -40,6 +43,20 @@ def holder(history: History, remote: str, at_ns: int) -> tuple[str | None, int]:
             if told["name"] == remote and told["active"] and len(told["nodes"]) == 1:
                 return told["nodes"][0], event.t_ns
     return None, at_ns
+
+
+def is_fenced_and_not_back(history: History, remote: str, at_ns: int) -> bool:
+    """Whether ``remote`` was fenced, has hardly booted at ``at_ns``, and nothing shows that it had a connection again:
+    the cluster knows that it runs nothing, and has no reason to fence it once more."""
+    fenced_ns = max((event.t_ns for event in history.fenced() if event.node == remote and event.t_ns < at_ns),
+                    default=None)
+    if fenced_ns is None or any(event.node == remote and fenced_ns < event.t_ns < at_ns - _CONNECTS_S * SECOND
+                                for event in history.kinds("agent.start")):
+        return False
+    owner, told_ns = holder(history, remote, at_ns)
+    return not (owner is not None and told_ns > fenced_ns or any(
+        held.node == remote and held.start.latest_ns > fenced_ns for service in history.topology.services.values()
+        for key in part_keys(service) for held in history.facts.get(key, ())))
 
 
 def _is_gone(event: Event, node: str) -> bool:

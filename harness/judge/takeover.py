@@ -7,10 +7,12 @@ from collections.abc import Iterator
 from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, is_expected
 from fenceline.judge.causes import Causes, outsiders
+from fenceline.judge.exclusive import CUTTING
 from fenceline.judge.findings import Tally
 from fenceline.judge.fit import could_run, had_failed
 from fenceline.judge.history import OFF, History
 from fenceline.judge.impairment import Impairment, impairments, stretches
+from fenceline.judge.losses import SAID_NS
 from fenceline.judge.promise import promise
 from fenceline.judge.stints import Interruption, Lost, interruptions, parts
 from fenceline.model.event import Event
@@ -131,6 +133,9 @@ def _fit(history: History, when: list[tuple[int, Impairment]], one: Interruption
         if was_out or history.topology.stack.moves_addresses_only:
             yield node, None  # who is out of service may be a member still, and VRRP knows none
             continue
+        if one.old not in history.topology.cluster_nodes:
+            yield from ((node, noticed) for noticed in _given_up(history, one)[:1])
+            continue
         told = [event for event in history.by_kind.get("quorum", ())
                 if event.node == node and event.t_ns < one.end_ns]
         known = [event for event in told if event.t_ns <= one.begin_ns][-1:]
@@ -138,3 +143,11 @@ def _fit(history: History, when: list[tuple[int, Impairment]], one: Interruption
                         if one.old not in (event.data.get("members") or ())), None)
         if noticed is not None:
             yield node, noticed
+
+
+def _given_up(history: History, one: Interruption) -> list[Event]:
+    """What shows that the cluster missed a remote node, which is in no membership: it wanted to fence it, or asked its
+    device to. Until then it tries to connect again, and who is back by then goes on."""
+    return [event for event in history.between(one.begin_ns - SAID_NS, one.end_ns)
+            if event.kind == "unclean" and event.data.get("target") == one.old
+            or event.kind == "bmc.request" and event.node == one.old and event.data.get("action") in CUTTING]

@@ -11,6 +11,7 @@ from fenceline.model.cost import Cost
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
+from tests.judge.nights import Night
 
 FIRST, SECOND, REMOTE = "node1", "node2", "remote1"
 
@@ -125,6 +126,11 @@ def lost(cost: Cost | None = None, **fault) -> Log:
     return log.fault(10, "hang", REMOTE, cost=Cost(lost=frozenset({REMOTE})) if cost is None else cost, **fault)
 
 
+def fenced_before() -> Log:
+    log = lost(CUT).bmc(6, REMOTE).off(6.1, REMOTE).power(8, REMOTE, "on").add(8.5, "guest", REMOTE, "agent.start")
+    return serving(log, 8.6, False)
+
+
 CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").costs(load_topology("web-remote"))
 
 
@@ -136,6 +142,10 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").costs(load_to
     ("it is off, and its device says so", lambda: lost().off(10, REMOTE, "power_off").bmc(20, REMOTE, "status"),
      Verdict.PASS),
     ("it is off, and nobody asks", lambda: lost().off(10, REMOTE, "power_off"), Verdict.FAIL),
+    # seen: a false alarm
+    ("it was fenced a moment before", lambda: fenced_before(), Verdict.PASS),
+    ("and had a connection again", lambda: told(fenced_before(), 9.5, SECOND), Verdict.FAIL),
+    ("and had the service again", lambda: serving(fenced_before(), 9.5), Verdict.FAIL),
     ("it goes on before it has to be", lambda: lost(healed=100), Verdict.PASS),
     ("it goes on after that", lambda: lost(healed=300), Verdict.FAIL),
     ("the cluster is to leave it alone", lambda: lost().fault(9, "maintenance", id=2, cost=Cost(
@@ -148,4 +158,15 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").costs(load_to
 def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     """Nobody misses it in a membership: it is in none."""
     finding = build().end(400).finding("lost member is fenced")
+    assert finding.verdict is verdict, finding.reason
+
+
+@pytest.mark.parametrize(("given_up", "verdict"), [
+    (lambda night: night, Verdict.PASS),  # seen: a false alarm, "had noticed at 0.000 s"
+    (lambda night: night.add(12, "guest", FIRST, "unclean", target=REMOTE, why="unrecoverable"), Verdict.FAIL),
+    (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
+], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
+def test_a_service_has_to_leave_a_remote_node_that_is_off_once_that_is_given_up(given_up, verdict):
+    night = Night(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
+    finding = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).over(40).finding("standby takes over")
     assert finding.verdict is verdict, finding.reason
