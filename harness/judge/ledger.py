@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from itertools import pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.findings import Tally
@@ -26,9 +27,9 @@ def no_lost_acknowledgement(history: History) -> Finding:
     """Every record that was acknowledged before the ledger was read is in it exactly once and in order, no record is in
     it twice or was never written, and none that a node wrote is younger than that node's fencing.
 
-    An append without an answer may be there or not. Acknowledgements that nobody read back leave it open. On a replica
-    that is not synchronous the last ones before a power cut may be lost, as the topology's protocol has it
-    (``replicas.allowance``): that is counted, and no break of the promise.
+    An append without an answer may be there, or not, or zeros. Acknowledgements that nobody read back leave it open.
+    On a replica that is not synchronous the last ones before a power cut may be lost, as the topology's protocol has
+    it (``replicas.allowance``): that is counted, and no break of the promise.
     """
     tally = Tally("no lost acknowledgement")
     appends: dict[str, list[Event]] = defaultdict(list)
@@ -79,9 +80,9 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
     first, newest = min(sent), max(sent) + 1  # one may be under way, without its event yet
     records = read.data.get("records") or []
     at = history.at(read.t_ns)
-    for number, text, _ in records:
-        if number is None:
-            tally.add(Verdict.FAIL, read.t_ns, f"the ledger of {service}, read at {at}, has a line that nobody wrote: "
+    for (number, text, _), (following, _, _) in pairwise([*records, [None, "", None]]):
+        if number is None and (verdict := _judge_line(text, following, sent)) is not Verdict.PASS:
+            tally.add(verdict, read.t_ns, f"the ledger of {service}, read at {at}, has a line that nobody wrote: "
                       f"{text!r}", without_records(read))
     ours = [(number, node) for number, node, _ in records if number is not None and number >= first]
     for number, count in Counter(number for number, _ in ours).items():
@@ -106,6 +107,17 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
     for number, node in ours:
         if number in sent:
             _judge_author(history, tally, service, sent[number], node, read)
+
+
+def _judge_line(text: str, following: int | None, sent: dict[int, Event]) -> Verdict:
+    """Of a line that is no record, before the record ``following``. Zeros may stand in the place of an append that was
+    not acknowledged: an NFS client writes the next one behind what it could not. Whether one of an earlier scenario on
+    the same cluster was, this log does not tell."""
+    if set(text) != {"\0"} or following is None:
+        return Verdict.FAIL
+    if following <= min(sent):
+        return Verdict.UNKNOWN
+    return Verdict.PASS if following - 1 in sent and not sent[following - 1].data.get("ok") else Verdict.FAIL
 
 
 def _judge_quiet(history: History, tally: Tally, service: str, known: set[int], read: Event) -> None:

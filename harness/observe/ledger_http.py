@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import socket
 from collections.abc import Callable
 from typing import Any
@@ -104,7 +105,12 @@ class HttpWriter(TimedObserver):
             raise ValueError(f"a ledger of more than {_LARGEST} bytes")
         if answer[0] != 200:
             raise ValueError(f"the ledger was not given: status {answer[0]}")
-        return answer[1], [parse_record(line) for line in reply.body.decode("ascii", errors="replace").splitlines()]
+        return answer[1], parse_records(reply.body.decode("ascii", errors="replace"))
+
+
+def parse_records(ledger: str) -> list[list[Any]]:
+    """``parse_record`` of each line. Zeros that a line begins with are one of their own: a hole in the file."""
+    return [parse_record(line) for line in re.sub(r"(?m)^\0+(?=[^\0\n])", "\\g<0>\n", ledger).splitlines()]
 
 
 def parse_record(line: str) -> list[Any]:

@@ -16,7 +16,7 @@ import pytest
 
 from fenceline.guest.ledger import Ledger, answer
 from fenceline.observe.ledger import LedgerClient
-from fenceline.observe.ledger_http import parse_record
+from fenceline.observe.ledger_http import parse_record, parse_records
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from tests.clocks import PATIENCE, eventually
@@ -144,3 +144,4 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
 def test_lines_of_a_ledger():
     assert parse_record("5 rs-01 7") == [5, "rs-01", 7]
     assert parse_record("\x00\x00") == [None, "\x00\x00", None]
+    assert parse_records("1 a 1\n" + "\x00" * 300 + "4 a 4\n") == [[1, "a", 1], [None, "\x00" * 200, None], [4, "a", 4]]

@@ -71,6 +71,16 @@ def test_a_record_that_nobody_wrote():
     red(written().read_back(20, *ALL, [None, "\x00\x00", None]), "a line that nobody wrote")
 
 
+def test_zeros_may_stand_for_what_was_not_acknowledged_and_for_nothing_else():
+    """Seen: a false alarm, where an NFS server had refused three records."""
+    zeros = [None, "\x00" * 9, None]
+    fine(written().read_back(20, *ALL[:3], zeros, ALL[4]))
+    red(written().read_back(20, *ALL[:2], zeros, ALL[4]), "1 acknowledged records of web are lost (3)")
+    red(written().read_back(20, *ALL[:2], zeros, *ALL[2:]), "a line that nobody wrote")
+    assert written().read_back(20, zeros, *ALL).finding(CHECK).verdict is Verdict.UNKNOWN, "of an earlier scenario"
+    red(written().read_back(20, *ALL[:3], [None, "\x00x", None], ALL[4]), "a line that nobody wrote")
+
+
 def test_a_record_under_way_when_it_was_read():
     fine(written().read_back(20, *ALL, [6, B, 2]))
 
