@@ -60,8 +60,9 @@ class _Software:
 
 def _on_all(cluster: Site, nodes: Sequence[str], action: str) -> None:
     """Has systemd ``action`` the cluster software of ``nodes``, on all at once, without waiting for its end."""
-    words = cluster.topology.stack.units(cluster.topology)
+    topology = cluster.topology
     for node in nodes:
+        words = topology.stack.remote_units if node in topology.nodes_with("remote") else topology.stack.units(topology)
         cluster.session(node).run(["systemctl", "--no-block", action, *(
             words if action == "start" else reversed(words))], within=20)
 

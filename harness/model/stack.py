@@ -105,6 +105,8 @@ class StackModel(Strict):
     serving_daemons: ClassVar[frozenset[str]] = frozenset()
     #: Those of ``own_daemons`` that run on remote nodes, and on no member.
     remote_daemons: ClassVar[frozenset[str]] = frozenset()
+    #: The units of the cluster software on a remote node.
+    remote_units: ClassVar[tuple[str, ...]] = ()
     #: The units of the cluster software on a member, in the order in which they start.
     own_units: ClassVar[tuple[str, ...]] = ()
     #: The first process of the last of them, as ``pgrep -x`` knows it.

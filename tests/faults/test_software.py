@@ -81,6 +81,13 @@ def test_a_proxy_that_goes_on_is_not_waited_for_when_keepalived_is_stopped(tmp_p
         assert _commands(cluster, "lb1") == ["systemctl --no-block stop keepalived", "pgrep -x keepalived"]
 
 
+def test_the_software_of_a_remote_node_is_its_own(tmp_path):
+    """Seen: units were stopped that don't run there, and 90 s were waited for the one that does."""
+    with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
+        make_fault("software-stop", nodes=("remote1",)).inject(cluster)
+        assert _commands(cluster, "remote1") == ["systemctl --no-block stop pacemaker_remote"]
+
+
 def test_software_that_does_not_stop(soft):
     soft.deaf = {OTHER}
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):

@@ -63,6 +63,7 @@ class Pacemaker(StackModel):
         "pacemaker-remoted": "pacemaker-remot", "pacemaker-schedulerd": "pacemaker-sched",
         "pacemaker-attrd": "pacemaker-attrd"}
     remote_daemons: ClassVar[frozenset[str]] = frozenset({"pacemaker-remoted"})
+    remote_units: ClassVar[tuple[str, ...]] = ("pacemaker_remote",)
     own_units: ClassVar[tuple[str, ...]] = ("corosync", "pacemaker")
     first_process: ClassVar[str] = "pacemakerd"
     log_file: ClassVar[str] = "/var/log/corosync/corosync.log"
