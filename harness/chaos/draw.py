@@ -131,8 +131,8 @@ class Repertoire:
                 prefer: Prefer | None) -> list[_Draft]:
         found = list(drafts)
         now = begin or chance.between(*self.profile.rest)
-        if not found and now >= length:  # an episode that is shorter than a rest would prove nothing
-            now = round(length / 2, 1)
+        if not found and now >= length > self.profile.rest[0]:  # all rest, and it would prove nothing
+            now = (self.profile.rest[0] + length) / 2
         while now < length:
             draft = self._next(chance, found, now, length, prefer)
             if draft is not None:
