@@ -15,7 +15,6 @@ import hashlib
 import os
 import sys
 import tempfile
-from collections import Counter
 from pathlib import Path
 
 from fenceline.cluster.cluster import Cluster, ClusterOptions
@@ -38,14 +37,14 @@ def taken_mib(pid: int) -> float:
     return memory_file(pid).stat().st_blocks * 512 / _MIB
 
 
-def pages(pid: int) -> Counter[bytes]:
-    """How often the machine ``pid`` has each page, by its digest; holes are none."""
-    found: Counter[bytes] = Counter()
+def pages(pid: int) -> set[bytes]:
+    """The digests of the pages of the machine ``pid``; holes are none."""
+    found = set()
     with memory_file(pid).open("rb", buffering=0) as file:
         for at in range(0, os.fstat(file.fileno()).st_size, _PAGE):
             try:
                 if file.seek(at, os.SEEK_DATA) == at:
-                    found[hashlib.sha1(file.read(_PAGE)).digest()] += 1
+                    found.add(hashlib.sha1(file.read(_PAGE)).digest())
             except OSError:  # only a hole is left
                 break
     return found
@@ -72,7 +71,7 @@ def measure(cluster: Cluster, balloons: list[int]) -> None:
     print(f"| a member of 512M | MiB of the host |\n|---|---|\n| as it is | {sum(map(taken_mib, pids)) / 2:.0f} |")
     one, other = map(pages, pids)
     print(f"| if equal pages of it were one | {len(one) * _PAGE / _MIB:.0f} |\n"
-          f"| and without those that the other member has | {len(one.keys() - other.keys()) * _PAGE / _MIB:.0f} |")
+          f"| and without those that the other member has | {len(one - other) * _PAGE / _MIB:.0f} |")
     for before, size in zip([0, *balloons], balloons, strict=False):
         try:
             for member in members:

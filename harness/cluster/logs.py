@@ -26,7 +26,7 @@ class GuestLogs:
     def collect(self, folder: Path) -> None:
         """Copies the guests' cluster logs into ``folder``/NODE/; what can't be had is said in a file there."""
         cluster = self._cluster
-        for node in (*cluster.topology.cluster_nodes, *cluster.topology.nodes_with("remote")):
+        for node in cluster.topology.service_nodes:
             target = folder / node
             target.mkdir(parents=True, exist_ok=True)
             if node not in cluster.machines or not cluster.is_running(node):

@@ -9,7 +9,6 @@ import re
 import shutil
 import socket
 import subprocess
-import time
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -21,7 +20,7 @@ from fenceline.daemons.virtual_machine.watch import MachineWatch, parse
 from fenceline.guest.seed import Seed
 from fenceline.model.load import TopologyError, load_topology, parse_topology
 from tests.checks import assert_shell
-from tests.clocks import PATIENCE
+from tests.clocks import PATIENCE, eventually
 
 TOPOLOGY = load_topology("kvm-machines")
 GUEST = TOPOLOGY.services["guest-1"]
@@ -54,13 +53,11 @@ def free_port() -> int:
 
 
 def until(look) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while True:
+    """``eventually``, of a QEMU that may not listen yet."""
+    def is_so():
         with contextlib.suppress(OSError):
-            if look():
-                return
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+            return look()
+    eventually(is_so)
 
 
 @pytest.fixture
