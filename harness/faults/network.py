@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import FaultError, MachineError, Timeout
 from fenceline.core.wait import until
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.bridge_rule import BridgeRule, table_of
@@ -16,8 +18,10 @@ from fenceline.faults.claims import Claim, cable
 from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Seconds
 from fenceline.faults.says import Says, Stage, all_members
 from fenceline.faults.shares import by_chance
+from fenceline.guest.ping import ping_command
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage, packetdamage
+from fenceline.model.addressing import address
 from fenceline.model.cost import Cost
 
 if TYPE_CHECKING:
@@ -27,7 +31,16 @@ if TYPE_CHECKING:
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = ("Network, cables and loss", "outside: rules on the switch's ports", "the rules are deleted")
 
-_ENOUGH_PACKETS = 60
+_ENOUGH_PACKETS, _ENOUGH_DROPS = 60, 5
+#: For so long (s) packets are counted at most; after so long it is known whether a network has enough by itself.
+_COUNT, _LISTEN = 20.0, 2.0
+_PING_EVERY = 0.002  # s; the least that iputils allows without flooding
+
+
+def running_in(cluster: Site, network: str) -> list[str]:
+    """The machines that run, and are plugged into ``network``."""
+    topology = cluster.topology
+    return [node for node in topology.nodes if network in topology.networks_of(node) and cluster.is_running(node)]
 
 
 def _all_networks(stage: Stage, words: Mapping[str, Any]) -> tuple[str, ...]:
@@ -234,17 +247,30 @@ class PacketDrop(BridgeRule, OnCluster):
         def is_enough() -> bool:
             nonlocal total, dropped
             total, dropped = cluster.fabric.dropped(self._table)
-            return self._is_enough(total)
-        until(cluster.clock, is_enough, 20, "packets", lambda text, took: FaultError(
-            f"not confirmed: only {total} packets on {self.network} in 20 s, {dropped} dropped"))
+            return total >= self._enough
+        with contextlib.suppress(Timeout):
+            until(cluster.clock, is_enough, _LISTEN, "packets")
+        if total * _COUNT / _LISTEN < self._enough:
+            self._make_traffic(cluster)
+        until(cluster.clock, is_enough, _COUNT - _LISTEN, "packets", lambda text, took: FaultError(
+            f"not confirmed: only {total} packets on {self.network} in {_COUNT:g} s, {dropped} dropped"))
         share = 100 * dropped / total
         if abs(share - self.percent) > by_chance(self.percent, total) + 0.5:
             raise FaultError(f"not confirmed: {share:.1f} % of {total} packets dropped, {self.percent:g} % wanted")
         return {"packets": total, "dropped": dropped, "percent": round(share, 2)}
 
-    def _is_enough(self, total: int) -> bool:
-        """Whether ``total`` packets are enough to tell the share, with enough drops to tell it from none."""
-        return total * self.percent / 100 >= 5 and total >= _ENOUGH_PACKETS
+    @property
+    def _enough(self) -> int:
+        """So many packets tell the share, with enough drops to tell it from none."""
+        return max(_ENOUGH_PACKETS, math.ceil(_ENOUGH_DROPS * 100 / self.percent))
+
+    def _make_traffic(self, cluster: Site) -> None:
+        """One machine pings another: in a management network there is hardly a packet between two monitors."""
+        running = running_in(cluster, self.network)
+        if len(running) > 1:
+            command = ping_command(str(address(cluster.topology, running[1], self.network)), self._enough, _PING_EVERY)
+            with contextlib.suppress(MachineError):  # what there is, is counted all the same
+                cluster.session(running[0]).run(command, within=_COUNT, check=False)
 
     def confirm_healed(self, cluster: Site) -> dict[str, Any]:
         if self._is_there(cluster):

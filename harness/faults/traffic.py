@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
-from fenceline.faults.network import PacketDrop
+from fenceline.faults.network import PacketDrop, running_in
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.says import Says
 from fenceline.guest.ping import parse_ping, ping_command
@@ -172,9 +172,13 @@ class PacketKindDrop(PacketDrop):
             raise FaultError(why)
         super().inject(cluster)
 
-    def _is_enough(self, total: int) -> bool:
+    @property
+    def _enough(self) -> int:
         # where all is dropped the senders soon fall silent
-        return total >= 5 if self.percent == 100 else super()._is_enough(total)
+        return 5 if self.percent == 100 else super()._enough
+
+    def _make_traffic(self, cluster: Site) -> None:
+        """Pings are of none of the kinds."""
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
         if self.kind == "arp":
@@ -216,15 +220,13 @@ class PacketSizeDrop(BridgeRule, OnCluster):
     def inject(self, cluster: Site) -> None:
         if self.network not in cluster.topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
-        cards = [(node, self.network) for node in self._plugged(cluster)]
+        cards = [(node, self.network) for node in cluster.topology.nodes
+                 if self.network in cluster.topology.networks_of(node)]
         cluster.fabric.drop(self._table, [Drop(Packets(above=self.size), cards)])
-
-    def _plugged(self, cluster: Site) -> list[str]:
-        return [node for node in cluster.topology.nodes if self.network in cluster.topology.networks_of(node)]
 
     def _pings(self, cluster: Site) -> tuple[str, int, int]:
         """Who was asked by whom, and how many small and big packets came back."""
-        running = [node for node in self._plugged(cluster) if cluster.is_running(node)]
+        running = running_in(cluster, self.network)
         if len(running) < 2:
             raise FaultError(f"not confirmed: nobody else runs on {self.network} that could be asked")
         asks, asked = running[:2]

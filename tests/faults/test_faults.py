@@ -266,6 +266,22 @@ def test_the_share_that_was_wanted(cluster, nft, percent, seen, dropped):
     assert found["dropped"] == dropped
 
 
+def test_a_network_that_has_too_few_packets_by_itself_is_given_pings(cluster, nft):
+    def ping(command):
+        nft["counters"] = (1000, 10)
+        return 0, ""
+    nft["counters"], cluster.sessions[NODE].answer = (3, 0), ping
+    assert make_fault("packet-drop", network="management", percent=1).confirm(cluster, 0)["percent"] == 1
+    assert cluster.sessions[NODE].commands[-1][:4] == ["ping", "-n", "-c", "500"]
+
+
+def test_one_that_will_have_enough_is_left_alone(cluster, nft):
+    nft["counters"] = (100, 1)
+    with pytest.raises(FaultError, match="only 100 packets"):
+        make_fault("packet-drop", network="heartbeat", percent=1).confirm(cluster, 0)
+    assert not cluster.sessions[NODE].commands
+
+
 def test_a_rule_that_stays(cluster, nft):
     fault = make_fault("packet-drop", network="heartbeat", percent=10)
     fault.heal(cluster)  # it is not there: nothing is deleted
