@@ -14,7 +14,16 @@ from typing import Any
 
 from fenceline.chaos.draw import Repertoire
 from fenceline.chaos.profile import PROFILES, load_profile
-from fenceline.chaos.schedule import SCHEDULE, SERVES_NOW, Action, Schedule, dump_schedule, ends_after, resolved
+from fenceline.chaos.schedule import (
+    SCHEDULE,
+    SERVES_NOW,
+    Action,
+    Schedule,
+    dump_schedule,
+    ends_after,
+    resolved,
+    service_of,
+)
 from fenceline.chaos.states import Course, followed
 from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import ClusterError, FaultError, FencelineError
@@ -174,18 +183,27 @@ class Player:
         off = [node for node in fault.targets if node in cluster.machines and not cluster.is_running(node)]
         if why is None and off:
             why = f"{', '.join(off)} is not running"
+        if why is None and getattr(fault, "on_serving", None) is False:
+            serving = self._serving(getattr(fault, "service", self._service))
+            why = f"{serving} serves already" if serving in fault.targets else None
         return (None, why) if why else (fault, "")
 
     def _node(self, words: str) -> str:
         if words != SERVES_NOW:
             name = words.removeprefix("node ")
             return name if name in self.scene.cluster.topology.nodes else self.scene.node(words)
-        service = self.schedule.service or next(iter(self.scene.cluster.topology.services))
-        with self._lock:
-            found = self.course.serving(service)
+        found = self._serving(self._service)
         if found is None:
-            raise FaultError(f"nobody serves {service} now")
+            raise FaultError(f"nobody serves {self._service} now")
         return found
+
+    @property
+    def _service(self) -> str:
+        return service_of(self.scene.cluster.topology, self.schedule.service)
+
+    def _serving(self, service: str) -> str | None:
+        with self._lock:
+            return self.course.serving(service)
 
     def _injected(self, number: int, action: Action, fault: Any) -> ActiveFault | None:
         """Injects ``fault``; None where it took no effect (what it may have left is healed all the same)."""

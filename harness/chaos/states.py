@@ -39,6 +39,7 @@ class State(StrEnum):
     ELECTING = "electing"          # there is no coordinator
     FORMING = "forming"            # the membership has just changed
     RESYNCING = "resyncing"        # a replica is not what its peer is
+    STOPPED = "stopped"            # nobody is missing, and a service runs nowhere
     DEGRADED = "degraded"          # somebody is missing, and it goes on without him
     STEADY = "steady"              # all is well
 
@@ -191,6 +192,8 @@ class Course:
             return State.FORMING, ""
         if not all(self._replicas.values()):
             return State.RESYNCING, ""
+        if moving is not None and self._ready:
+            return State.STOPPED, ""
         return (State.DEGRADED, "") if missing else (State.STEADY, "")
 
     def _remember(self) -> None:

@@ -147,6 +147,12 @@ def test_what_can_not_be_done_is_left_out_and_told(stage, tickle):
     assert not told(stage, "fault.begin")
 
 
+def test_a_move_to_where_the_service_is_is_left_out(stage):
+    answers(stage, B)
+    Player(stage, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})).play()
+    assert [one["reason"] for one in told(stage, "chaos.skipped")] == ["rs-02 serves already"]
+
+
 def test_two_that_want_the_same_the_second_is_left_out(stage, tickle):
     Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
                            {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1})).play()

@@ -107,6 +107,11 @@ def test_what_stops_at_home_does_not_fail_back(log):
     assert log.course.doing == "taking over: daemon"
 
 
+def test_what_runs_nowhere_in_a_cluster_that_misses_nobody_is_stopped(log):
+    log.holds(A, mount=False, address=False, port=False).silent()
+    assert log.state is State.STOPPED
+
+
 def test_a_member_without_quorum(log):
     log.at(0, B, "quorum", quorate=False, members=[B])
     assert log.state is State.NO_QUORUM
