@@ -19,7 +19,7 @@ from fenceline.daemons.virtual_machine.program import program
 from fenceline.daemons.virtual_machine.watch import MachineWatch, parse
 from fenceline.guest.seed import Seed
 from fenceline.model.load import TopologyError, load_topology, parse_topology
-from tests.checks import assert_shell
+from tests.checks import assert_shell, free_port
 from tests.clocks import PATIENCE, eventually
 
 TOPOLOGY = load_topology("kvm-machines")
@@ -45,11 +45,6 @@ def running(folder, port, *more):
     finally:
         qemu.kill()
         qemu.wait()
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
 
 
 def until(look) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import socket
 import subprocess
 import sys
 
@@ -14,6 +13,7 @@ from fenceline.faults import make_fault
 from fenceline.faults.process import signal_service
 from fenceline.guest.ssh import Result
 from fenceline.model.declared import AgentPart
+from tests.checks import free_port
 from tests.clocks import PATIENCE, eventually
 
 # A daemon with two processes: NAME listens, or has its worker do so alone, and says its own pid, the worker's and that
@@ -46,12 +46,6 @@ if worker == 0:
     time.sleep(3600)
 time.sleep(3600)
 """
-
-
-def free_port() -> int:
-    with socket.socket() as sock:
-        sock.bind(("127.0.0.1", 0))
-        return sock.getsockname()[1]
 
 
 @contextlib.contextmanager
