@@ -111,7 +111,7 @@ def seed_initiator(topology: Topology, node: str, seed: Seed) -> None:
         # without udev nobody makes links by serial number: find the disk through sysfs
         seed.late.append(
             f"for try in $(seq 100); do for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
-            f"[ -b /dev/${{d##*/}} ] && ln -sfn /dev/${{d##*/}} {disk_path(lun.name)} && break 2; done; "
+            f'[ -b "/dev/${{d##*/}}" ] && ln -sfn /dev/${{d##*/}} {disk_path(lun.name)} && break 2; done; '
             "sleep 0.05; done")
 
 
