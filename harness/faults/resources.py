@@ -206,7 +206,7 @@ class ProcessExhaustion(EndsByItself, InGuest):
     holds: ClassVar[str] = "the table of processes"
 
     def costs(self, topology: Topology) -> Cost:
-        return damage.victim(topology, self.node)
+        return damage.exhausted(topology, self.node)
 
     def inject(self, cluster: Site) -> None:
         # what ends it is started before it begins: afterwards nothing can be. 20 is the least the kernel takes
@@ -245,7 +245,7 @@ class FileExhaustion(InGuest):
     holds: ClassVar[str] = "the table of open files"
 
     def costs(self, topology: Topology) -> Cost:
-        return damage.victim(topology, self.node)
+        return damage.exhausted(topology, self.node)
 
     def inject(self, cluster: Site) -> None:
         self._run(cluster, "f=/proc/sys/fs/file-max; [ -e /run/fenceline-files ] || cat $f > /run/fenceline-files; "

@@ -105,6 +105,12 @@ def victim(topology: Topology, node: str) -> Cost:
     return Cost(victims=frozenset({node}) & frozenset(topology.service_nodes))
 
 
+def exhausted(topology: Topology, node: str) -> Cost:
+    """``node`` is out of what every program needs: it may be fenced for it, and is no place for a service meanwhile."""
+    return victim(topology, node) | Cost(unfit_for=frozenset(
+        (name, node) for name in topology.services if node in topology.preferred_nodes(name)))
+
+
 def daemon_out(topology: Topology, node: str, daemon: str) -> Cost:
     """A daemon of the cluster software is dead, or hangs: its node is fenced, or the daemon started again. Without
     fencing nobody does either."""

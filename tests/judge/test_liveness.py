@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.faults import make_fault
 from fenceline.judge import build_history, survivable
 from fenceline.judge.demand import legitimate_victims, obstacle
 from fenceline.judge.impairment import impairments
@@ -389,6 +390,13 @@ def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), *
 def test_what_is_owed_and_who_may_be_fenced(what, about, cost, owed, victims):
     assert (obstacle(about, "web", cost) is None) is owed
     assert legitimate_victims(about, cost) == victims
+
+
+@pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
+@pytest.mark.parametrize(("others", "owed"), [(Cost(), True), (Cost(unfit=frozenset({B})), False)])
+def test_a_node_that_is_out_of_files_or_processes_needs_another_one_to_take_over(name, others, owed):
+    """Found by chaos: the standby's Pacemaker was stopped, and the service was demanded of who could open no file."""
+    assert (obstacle(topology(2), "web", make_fault(name, node=A).costs(topology(2)) | others) is None) is owed
 
 
 def left_alone(**cost) -> Log:
