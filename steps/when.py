@@ -106,7 +106,15 @@ def fault_comes(scene: Scene, fault: str, parameters: str) -> None:
 @when(phrase(r"the cluster software is restarted on one node after the other, whole again within <seconds> each time"))
 @injects("software-stop")
 def software_restarted_one_by_one(scene: Scene, seconds: str) -> None:
-    for node in scene.cluster.topology.cluster_nodes:
-        scene.faults.inject("software-stop", nodes=(node,))
-        scene.faults.heal("software-stop", nodes=(node,))
+    software_restarted_in_batches(scene, "1", seconds)
+
+
+@when(phrase(r"the cluster software is restarted on (?P<count>[1-9]\d*) nodes at a time, whole again within <seconds> "
+             r"each time"))
+@injects("software-stop")
+def software_restarted_in_batches(scene: Scene, count: str, seconds: str) -> None:
+    members, size = tuple(scene.cluster.topology.cluster_nodes), int(count)
+    for first in range(0, len(members), size):
+        scene.faults.inject("software-stop", nodes=members[first:first + size])
+        scene.faults.heal("software-stop", nodes=members[first:first + size])
         scene.since_fault.whole(float(seconds))

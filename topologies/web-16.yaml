@@ -36,7 +36,10 @@ storage:
 
 stack:
   kind: pacemaker
-  token: 12s  # as Corosync itself would have it: 3 s, and 650 ms for each node beyond two
+  # Corosync's own, without its 650 ms for each node beyond two. knet pings four times a token and wants two answers:
+  # with 12 s a member that returns is alone for six, and makes itself DC.
+  token: 3s
+  dc_deadtime: 3s
   join: 500ms  # by default fifteen that miss one send each other 4500 messages a second
   # of two halves the one with rs-01 goes on
   quorum: {policy: majority, auto_tie_breaker: lowest}
