@@ -40,3 +40,27 @@ Feature: Replicas that go their own ways
     Then both replicas of "r0" are the same within 60 seconds
     When the cluster is whole again within 120 seconds
     Then every acknowledged record of "ledger" that is lost was written by the standby
+
+  # Found by chaos. DRBD 8.4 takes a replica that is Outdated for UpToDate as soon as it meets a peer without a disk.
+  @known_bad
+  Scenario: The only good replica loses its disk, and the outdated one that returns is taken for good
+    Given the topology "mysql-drbd" is up and "mysql" is answering
+    And the promise "no lost acknowledgement" is expected to break
+    When the standby is put into standby
+    And 5 seconds pass
+    And the disk of "r" on the active node fails
+    And 10 seconds pass
+    And the standby is taken out of standby
+    Then "mysql" answers within 90 seconds
+    And acknowledged records of "mysql" are lost
+
+  @twin
+  Scenario: The replica that returns has caught up before the other one loses its disk
+    Given the topology "mysql-drbd" is up and "mysql" is answering
+    When the standby is put into standby
+    And 5 seconds pass
+    And the standby is taken out of standby
+    Then both replicas of "r" are the same within 60 seconds
+    When the disk of "r" on the active node fails
+    Then 20 more records are acknowledged by "mysql" within 60 seconds
+    And no acknowledged record of "mysql" is lost

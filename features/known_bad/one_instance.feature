@@ -24,3 +24,13 @@ Feature: Daemons that somebody else starts too
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
     And no daemon ran on two nodes
+
+  # Found by chaos. ocf:heartbeat:nginx kills the master and says that it has stopped.
+  @known_bad
+  Scenario: The workers of a web server that hangs outlive its stop
+    Given the topology "web-iscsi" is up and "web" is answering
+    And the promise "one instance" is expected to break
+    And the promise "fence before takeover" is expected to break
+    When the process of "web" hangs
+    And the active node is rebooted
+    Then the promise "one instance" is broken within 60 seconds
