@@ -29,6 +29,9 @@ if TYPE_CHECKING:
 FAMILY = ("Administration, cluster software", "inside", "the software is started, the file put back")
 
 _STOPPED = 90.0  # s until the software of a node has stopped: its services stop first
+#: Whether a node has joined is asked after this part of the time waited so far: for one that never does, crm_mon ten
+#: times a second was most of what the cluster did.
+_RARER = 0.05
 _CIB = "/var/lib/pacemaker/cib"
 
 
@@ -134,7 +137,7 @@ def wait_joined(cluster: Site, nodes: Sequence[str]) -> float:
         except ClusterError:
             return False  # none of them tells anything while it starts
     return round(cluster.poll(joined, cluster.topology.form_deadline * cluster.driver.slowdown,
-                              f"{', '.join(nodes)} to be online again", FaultError), 3)
+                              f"{', '.join(nodes)} to be online again", FaultError, rarer=_RARER), 3)
 
 
 @fault
