@@ -281,14 +281,16 @@ class FaultControl:
                     raise
 
     def heal_all(self) -> list[str]:
-        """Heals whatever is in force, newest first; returns what could not be healed, in words."""
-        problems = []
+        """Heals whatever is in force, newest first; returns what could not be healed, in words. What could not is
+        tried again when an older one has gone, which may have been in its way (a node too slow to join)."""
+        problems, again = [], False
         for active in list(reversed(self.active)):
             try:
                 self.heal(active)
+                again = bool(problems)
             except FencelineError as error:
                 problems.append(f"{active.fault.name}: {error.message}")
-        return problems
+        return self.heal_all() if again else problems
 
     @property
     def in_the_way(self) -> list[ActiveFault]:

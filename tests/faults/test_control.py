@@ -148,9 +148,20 @@ def test_all_are_healed_newest_first_and_one_that_fails_does_not_stop_the_others
     first, bad, last = (cluster.faults.inject(Trouble(word)) for word in ("", "heal", "nothing"))
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
     ends = [(kind, data["id"]) for kind, data in told(cluster) if "healed" in kind]
-    assert ends == [("fault.healed", last.id), ("fault.unhealed", bad.id), ("fault.healed", first.id)]
+    assert ends == [("fault.healed", last.id), ("fault.unhealed", bad.id), ("fault.healed", first.id),
+                    ("fault.unhealed", bad.id)]
     assert cluster.faults.active == [bad]
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
+
+
+def test_what_an_older_fault_kept_from_being_healed_is_healed_after_it(cluster, monkeypatch):
+    older, _ = (cluster.faults.inject(Trouble(word)) for word in ("", "held up"))
+
+    def heal(self, cluster):
+        if self.bad and not older.healed:
+            raise ClusterError("too slow to join")
+    monkeypatch.setattr(Trouble, "heal", heal)
+    assert cluster.faults.heal_all() == [] and cluster.faults.active == []
 
 
 def test_a_bug_in_a_fault_is_no_effect_that_was_missing(cluster, monkeypatch):
