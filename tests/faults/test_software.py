@@ -171,7 +171,7 @@ def test_a_configuration_that_stays_or_differs(soft, monkeypatch):
     fault = make_fault("configuration-lost", node=NODE)
     soft.files[OTHER] = "another"
     soft.running[NODE] = True
-    monkeypatch.setattr(soft, "poll", lambda condition, within, what, error: (
+    monkeypatch.setattr(soft, "poll", lambda condition, within, what, error, rarer=0.0: (
         0.0 if condition() else (_ for _ in ()).throw(error(what))))
     with pytest.raises(FaultError, match="all nodes to have the same configuration"):
         fault.confirm_healed(soft)
