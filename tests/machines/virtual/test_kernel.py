@@ -225,3 +225,31 @@ END
         world.until("others -1 the end", 30)
     finally:
         world.close()
+
+
+def test_two_that_poll_share_the_cpu_though_somebody_has_yielded_it_often(folder):
+    """Found by chaos: the scheduler's clock stood still for 80 s, and pacemaker-based kept the CPU from nginx."""
+    script = """python3 - <<'END'
+import os, time
+for _ in range(1000):
+    os.sched_yield()
+for _ in range(1000):
+    time.sleep(0.001)
+begun = last = time.monotonic()
+child, waited = os.fork(), 0
+while last < begun + 0.5:
+    os.getppid()
+    now = time.monotonic()
+    waited, last = max(waited, now - last), now
+print("waited", waited, flush=True)
+child and os.wait()
+END
+echo the end
+"""
+    world = World(folder / "a", script)
+    try:
+        world.until("the end", 30)
+        waited = re.findall(r"waited (\S+)", "".join(text for _, text in world.said))
+        assert len(waited) == 2 and max(map(float, waited)) < 0.1
+    finally:
+        world.close()
