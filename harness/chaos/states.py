@@ -71,7 +71,7 @@ class Course:
         node, kind, data = event.node, event.kind, event.data
         if kind.startswith("power.") and node is not None:
             self._take_power(event, node)
-        elif kind == "quorum" and node in self._members:
+        elif kind == "quorum" and node in self._members and not self.topology.stack.moves_addresses_only:
             now = bool(data.get("quorate")), frozenset(data.get("members") or ())
             if self._quorum.get(node) != now:
                 self._quorum[node], self._changed_ns = now, event.t_ns

@@ -164,3 +164,13 @@ def test_behind_a_director_it_serves_who_has_the_address():
         course.take(Event(1, "guest", node, "address", {"ip": vip, "present": node == "lb2"}))
     course.take(Event(2, "client", "www2", "reply", {"service": "web", "ok": True, "from": "www2"}))
     assert course.serving("web") == "lb2" and course.role("www2") == "real server"
+
+
+def test_directors_that_know_nothing_of_each_other_miss_nobody():
+    course = Course(load_topology("haproxy-keepalived"))
+    for node in ("lb1", "lb2"):
+        course.take(Event(1, "guest", node, "quorum", {"quorate": True, "members": [node]}))
+    course.take(Event(5 * SECOND, "guest", "lb1", "tick", {}))
+    assert course.state is State.STEADY
+    course.take(Event(6 * SECOND, "machine", "lb2", "power.off", {"why": "power_off"}))
+    assert course.state is State.DEGRADED
