@@ -16,3 +16,17 @@ Feature: Packet loss on the heartbeat network
     And "web" relocates to the standby within 60 seconds
     And the file system was never mounted on two nodes
     And the VIP never had two owners
+
+  Scenario: No answer of the web server arrives, and the cluster has no reason to do anything
+    Given the topology "web-iscsi" is up and "web" is answering
+    When the http packets on the service network are dropped
+    Then "web" does not answer for 3 seconds
+    When all faults are healed
+    Then "web" answers within 10 seconds
+    And nobody is fenced
+
+  Scenario: A management network that is silent most of the time loses packets
+    Given the topology "web-iscsi" is up and "web" is answering
+    When 1 % of the packets on the management network are dropped
+    Then "web" was not interrupted
+    And nobody is fenced

@@ -14,7 +14,7 @@ from fenceline.faults.base import fault
 from fenceline.faults.node import wait_running
 from fenceline.faults.parameters import Number, Percent, Seconds
 from fenceline.faults.says import Says
-from fenceline.faults.shares import SIGMAS, by_chance
+from fenceline.faults.shares import SIGMAS, by_chance, enough
 from fenceline.faults.traffic import NodeTraffic
 from fenceline.guest.ping import Ping, parse_ping, ping_command
 from fenceline.machines.packets import Shaping
@@ -31,7 +31,7 @@ FAMILY = (
     "Network, packets, by netem", "outside: in the fabric; inside, where the host has no netem",
     "the queueing discipline is deleted")
 
-_PINGS, _INTERVAL = 200, 0.005  # s
+_PINGS, _MOST_PINGS, _INTERVAL = 200, 2000, 0.005  # s
 _OVERTAKEN = 0.02  # s by which those that are overtaken are late
 
 
@@ -157,6 +157,10 @@ class PacketDelay(_Netem):
 @dataclass(frozen=True)
 class _NetemShare(_Netem):
     percent: Annotated[float, Percent(), "of the packets"] = 10.0
+
+    @property
+    def _pings(self) -> tuple[int, float]:
+        return min(_MOST_PINGS, max(_PINGS, enough(self.percent))), _INTERVAL
 
     def _is_share(self, seen: int, of: int) -> bool:
         """Whether ``seen`` of ``of`` packets may well be ``percent``."""

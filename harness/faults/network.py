@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import reduce
@@ -17,7 +16,7 @@ from fenceline.faults.bridge_rule import BridgeRule, table_of
 from fenceline.faults.claims import Claim, cable
 from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Seconds
 from fenceline.faults.says import Says, Stage, all_members
-from fenceline.faults.shares import by_chance
+from fenceline.faults.shares import by_chance, enough
 from fenceline.guest.ping import ping_command
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage, packetdamage
@@ -31,7 +30,7 @@ if TYPE_CHECKING:
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = ("Network, cables and loss", "outside: rules on the switch's ports", "the rules are deleted")
 
-_ENOUGH_PACKETS, _ENOUGH_DROPS = 60, 5
+_ENOUGH_PACKETS = 60
 #: For so long (s) packets are counted at most; after so long it is known whether a network has enough by itself.
 _COUNT, _LISTEN = 20.0, 2.0
 _PING_EVERY = 0.002  # s; the least that iputils allows without flooding
@@ -262,7 +261,7 @@ class PacketDrop(BridgeRule, OnCluster):
     @property
     def _enough(self) -> int:
         """So many packets tell the share, with enough drops to tell it from none."""
-        return max(_ENOUGH_PACKETS, math.ceil(_ENOUGH_DROPS * 100 / self.percent))
+        return max(_ENOUGH_PACKETS, enough(self.percent))
 
     def _make_traffic(self, cluster: Site) -> None:
         """One machine pings another: in a management network there is hardly a packet between two monitors."""

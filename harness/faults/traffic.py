@@ -122,7 +122,7 @@ KINDS = {
     "iscsi": Packets("tcp", ((3260, 3260),)),
     "nfs": Packets("tcp", ((2049, 2049),)),
     "ipmi": Packets("udp", ((623, 623),)),
-    "http": Packets("tcp", ((80, 80),)),
+    "http": Packets("tcp", ((80, 80),), sender=True),  # the answers: our clients are no machines
     "drbd": Packets("tcp", ((7788, 7799),)),
     "vrrp": Packets("vrrp"),
     "heartbeat": Packets("udp", ((694, 694),)),
