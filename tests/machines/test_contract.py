@@ -508,13 +508,16 @@ def test_a_watchdog_resets_a_machine_that_hangs(world):
     assert world.stamp("power.off") - before >= 0.6e9
 
 
-def test_a_kernel_that_hangs_in_its_watchdog_s_reset_is_reset(virtual_world):
+@pytest.mark.parametrize("panics", [False, True])
+def test_a_kernel_that_hangs_or_panics_in_its_watchdog_s_reset_is_reset(virtual_world, panics):
     world = virtual_world
     world.start()
     world.clock.sleep(3)
     assert world.kinds() == ["power.on"]
     with world.machine.spec.console.open("ab") as console:
         console.write(b"[   20.6] softdog: Initiating system reboot\n")
+    if panics:
+        world.machine.panic()
     world.clock.sleep(3)
     assert world.kinds() == ["power.on", "power.off", "power.on"]
     assert world.told[1][3] == {"why": "watchdog"}

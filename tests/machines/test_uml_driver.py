@@ -281,6 +281,14 @@ def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, world, tm
     assert machine.power() is Power.ON and running_entry(world).undo["pid"]
 
 
+def test_a_kernel_that_panics_in_its_watchdog_s_reset_starts_again(machine, world, tmp_path):
+    world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words="softdog: Initiating system reboot",
+                                          folder=tmp_path / "nowhere"))
+    machine.start()
+    eventually(lambda: len(world.events) == 3)
+    assert told(world) == [("power.on", {}), ("power.off", {"why": "watchdog"}), ("power.on", {})]
+
+
 def test_the_kernel_would_execute_what_tells_that_it_resets(machine, world):
     """UML resets itself by executing its argv[0]."""
     world.kernel.unlink()

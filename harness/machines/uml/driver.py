@@ -94,12 +94,11 @@ class UmlMachine(MachineBase):
             with contextlib.suppress(MachineError):
                 process.kill_group(started.pid)  # children of a kernel that died
             status = started.wait()
-            if status != RESET_STATUS:
-                self._ended(why_ended(self._said, "crash"), self.context.clock.now_ns())
-                return
-            self._ended(why_ended(self._said, "sysrq"), self.context.clock.now_ns())
-            with contextlib.suppress(HostError):  # no longer there: the machine stays off, which is told
-                self.start()
+            why = why_ended(self._said, "sysrq" if status == RESET_STATUS else "crash")
+            self._ended(why, self.context.clock.now_ns())
+            if status == RESET_STATUS or why == "watchdog":  # its kernel may panic in the middle of that reset
+                with contextlib.suppress(HostError):  # no longer there: the machine stays off, which is told
+                    self.start()
 
     def _has_power(self) -> bool:
         return self._process is not None

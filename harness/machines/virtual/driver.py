@@ -124,7 +124,7 @@ class VirtualMachine(MachineBase):
             why = why_ended(self._said, "sysrq" if status == RESET_STATUS else "panic" if self._panics else "crash")
             self._lose_caches()
             self._ended(why, self._clock.now_ns())
-            if status == RESET_STATUS:
+            if status == RESET_STATUS or why == "watchdog":  # its kernel may panic in the middle of that reset
                 with contextlib.suppress(FencelineError):  # it stays off, which is told
                     self.start()
 
