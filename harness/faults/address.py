@@ -139,7 +139,7 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
     def inject(self, cluster: Site) -> None:
         vip, network = self._vip(cluster)
         topology = cluster.topology
-        cards = [(node, network) for node in topology.nodes if network in topology.networks_of(node)]
+        cards = [(node, network) for node in topology.nodes_in(network)]
         cluster.fabric.drop(self._table, [Drop(_announcements(vip), cards)])
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:

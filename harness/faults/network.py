@@ -38,8 +38,7 @@ _PING_EVERY = 0.002  # s; the least that iputils allows without flooding
 
 def running_in(cluster: Site, network: str) -> list[str]:
     """The machines that run, and are plugged into ``network``."""
-    topology = cluster.topology
-    return [node for node in topology.nodes if network in topology.networks_of(node) and cluster.is_running(node)]
+    return [node for node in cluster.topology.nodes_in(network) if cluster.is_running(node)]
 
 
 def _all_networks(stage: Stage, words: Mapping[str, Any]) -> tuple[str, ...]:
@@ -237,7 +236,7 @@ class PacketDrop(BridgeRule, OnCluster):
         topology, fabric = cluster.topology, cluster.fabric
         if self.network not in topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(topology.networks)}")
-        cards = [(node, self.network) for node in topology.nodes if self.network in topology.networks_of(node)]
+        cards = [(node, self.network) for node in topology.nodes_in(self.network)]
         fabric.drop(self._table, [Drop(self._match(topology), cards)], self.percent)
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:

@@ -220,8 +220,7 @@ class PacketSizeDrop(BridgeRule, OnCluster):
     def inject(self, cluster: Site) -> None:
         if self.network not in cluster.topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
-        cards = [(node, self.network) for node in cluster.topology.nodes
-                 if self.network in cluster.topology.networks_of(node)]
+        cards = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
         cluster.fabric.drop(self._table, [Drop(Packets(above=self.size), cards)])
 
     def _pings(self, cluster: Site) -> tuple[str, int, int]:

@@ -174,7 +174,23 @@ class Causes:
 
     def targeting(self, node: str, ns: int) -> list[Cause]:
         """The faults for which ``node`` may be fenced at ``ns``, each for itself; the latest first."""
-        return [cause for cause in reversed(self.faults) if node in cause.targeted and self.lasts(cause, node, ns)]
+        return [cause for cause in reversed(self.faults) if node in cause.targeted
+                and (self.lasts(cause, node, ns) or self._waits_for_a_peer(cause, node, ns))]
+
+    def _waits_for_a_peer(self, cause: Cause, node: str, ns: int) -> bool:
+        """Whether the cluster called ``node`` unclean for ``cause`` when no other member was there to fence it, and at
+        ``ns`` the first one has only just come back. A stop that has failed is not forgotten."""
+        others = [other for other in self.history.topology.cluster_nodes if other != node]
+        for event in self.history.kinds("unclean"):
+            told_ns = event.t_ns
+            if event.data["target"] != node or not cause.covers(told_ns) or told_ns > ns or any(
+                    told_ns < off_ns < ns for off_ns, _ in self.away.get(node, ())):
+                continue
+            back = [back_ns for other in others for off_ns, back_ns in self.away.get(other, ())
+                    if off_ns <= told_ns < back_ns]
+            if others and len(back) >= len(others) and ns <= min(back) + self.answer_ns:
+                return True
+        return False
 
     def took(self, node: str, ns: int) -> bool:
         """Whether it may be a fault's doing that ``node`` stopped at ``ns``: it costs that node, sends it away, or has

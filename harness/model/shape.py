@@ -159,6 +159,10 @@ class Shape(Strict):
         """Names of the networks with ``role``, in the file's order."""
         return tuple(name for name, network in self.networks.items() if network.role == role)
 
+    def nodes_in(self, network: str) -> tuple[str, ...]:
+        """The machines that are plugged into ``network``, in the file's order."""
+        return tuple(node for node in self.nodes if network in self.networks_of(node))
+
     def networks_of(self, node: str) -> tuple[str, ...]:
         """The networks that ``node`` is plugged into, in the file's order."""
         wanted = self.nodes[node].networks

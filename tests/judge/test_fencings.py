@@ -330,3 +330,20 @@ def test_who_lost_its_power_and_is_a_member_again_is_not_shot_for_that(what, bui
     finding = judged(build(log).bmc(at, A).off(at + 0.1, A), CAUSE)
     assert finding.verdict is verdict, finding.reason
     assert "it had been back since 20.000 s" in finding.reason or verdict is PASS
+
+
+@pytest.mark.parametrize(("what", "unclean", "back", "fenced", "verdict"), [
+    ("as soon as its peer is back", 12, 80, 82, PASS),
+    ("long after that", 12, 80, 160, FAIL),
+    ("though the cluster had not wanted to", None, 80, 82, FAIL),
+    ("for what the cluster found long after the fault", 70, 80, 82, FAIL),
+    ("by a peer that had been there all the time", 12, 9, 82, FAIL),
+])
+def test_who_is_unclean_while_it_is_alone_is_fenced_when_somebody_can(what, unclean, back, fenced, verdict):
+    """Found by chaos: a stop failed on the only node that ran, and its peer took 40 s to boot."""
+    log = base().fault(2, "power-off", B, id=2, cost=Cost(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
+    log.power(back - 5, B, "on").agent(back - 4, B).quorum(back, B, True, A, B)
+    log.fault(10, "process-exhaustion", A, cost=VICTIM, healed=14)
+    if unclean:
+        log.add(unclean, "guest", A, "unclean", target=A, why="web-daemon failed there")
+    assert shot(log, fenced, A).end(200).finding(CAUSE).verdict is verdict
