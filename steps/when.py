@@ -7,6 +7,7 @@ import shlex
 
 from fenceline.chaos.play import play_chaos
 from fenceline.chaos.schedule import resolved
+from fenceline.core.errors import FaultError
 from fenceline.faults import shapes
 from fenceline.model.event import is_fencing
 from fenceline.model.totem import Totem
@@ -109,11 +110,13 @@ def software_restarted_one_by_one(scene: Scene, seconds: str) -> None:
     software_restarted_in_batches(scene, "1", seconds)
 
 
-@when(phrase(r"the cluster software is restarted on (?P<count>[1-9]\d*) nodes at a time, whole again within <seconds> "
+@when(phrase(r"the cluster software is restarted on (?P<count>\d+) nodes at a time, whole again within <seconds> "
              r"each time"))
 @injects("software-stop")
 def software_restarted_in_batches(scene: Scene, count: str, seconds: str) -> None:
     members, size = tuple(scene.cluster.topology.cluster_nodes), int(count)
+    if not size:
+        raise FaultError("0 nodes at a time restart nobody: say 1 or more")
     for first in range(0, len(members), size):
         scene.faults.inject("software-stop", nodes=members[first:first + size])
         scene.faults.heal("software-stop", nodes=members[first:first + size])
