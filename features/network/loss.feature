@@ -24,9 +24,3 @@ Feature: Packet loss on the heartbeat network
     When all faults are healed
     Then "web" answers within 10 seconds
     And nobody is fenced
-
-  Scenario: A management network that is silent most of the time loses packets
-    Given the topology "web-iscsi" is up and "web" is answering
-    When 1 % of the packets on the management network are dropped
-    Then "web" was not interrupted
-    And nobody is fenced

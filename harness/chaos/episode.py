@@ -12,7 +12,7 @@ from pathlib import Path
 from fenceline.chaos.memory import Memory
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.play import Player
-from fenceline.chaos.schedule import SCHEDULE, Schedule, check, dump_schedule, topology_of
+from fenceline.chaos.schedule import SCHEDULE, Schedule, check, dump_schedule, service_of, topology_of
 from fenceline.chaos.states import followed
 from fenceline.core.errors import FencelineError
 from fenceline.judge.faultlog import fault_records
@@ -53,7 +53,7 @@ class Stage:
         scene = Scene(Run(folder, info, self.pool.log), self.pool, self.topologies)
         error: BaseException | None = None
         try:
-            scene.bring_up(schedule.topology, schedule.service or next(iter(topology.services)), schedule.changes)
+            scene.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.changes)
             Player(scene, schedule, self.hindrance).play()
         except FencelineError as problem:
             error = problem

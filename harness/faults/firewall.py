@@ -98,8 +98,8 @@ class Firewall(_Rules):
     heal_says: ClassVar[tuple[Says, ...]] = (Says("the firewall of <node> is open again"),)
 
     def _others(self, topology: Topology, network: str) -> list[str]:
-        return [node for node in topology.nodes if node != self.node and network in topology.networks_of(node)
-                and ("*" in self.peers or node in self.peers)]
+        return [node for node in topology.nodes_in(network)
+                if node != self.node and ("*" in self.peers or node in self.peers)]
 
     def costs(self, topology: Topology) -> Cost:
         plugged = topology.networks_of(self.node) if self.node in topology.nodes else ()

@@ -122,6 +122,10 @@ def _left(topology: Topology, params: Mapping[str, Any]) -> Cost:
     return damage.machine_left(topology, params["node"])
 
 
+def _exhausted(topology: Topology, params: Mapping[str, Any]) -> Cost:
+    return damage.exhausted(topology, params["node"])
+
+
 def _victim(topology: Topology, params: Mapping[str, Any]) -> Cost:
     return damage.victim(topology, params["node"])
 
@@ -167,8 +171,7 @@ _SAY: dict[str, Say] = {
     "fence-device-wrong-node": lambda t, p: Cost(victims=frozenset({p["other"]})),
     "fence-watchdog-dead": _nothing,
     "fencing-off": lambda t, p: _property(t, {"key": "stonith-enabled", "value": "false"}),
-    "file-exhaustion": lambda t, p: damage.exhausted(t, p["node"]), "io-load": _victim,
-    "process-exhaustion": lambda t, p: damage.exhausted(t, p["node"]),
+    "file-exhaustion": _exhausted, "io-load": _victim, "process-exhaustion": _exhausted,
     "garp-drop": lambda t, p: Cost(slower_s=2.0),
     "hang": _lost, "panic": _lost, "power-off": _lost, "reset": _lost, "slow-boot": _lost,
     "link-flap": _cut, "network-cut": _cut,

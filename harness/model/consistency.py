@@ -63,7 +63,7 @@ def _networks(topology: Shape) -> list[str]:
 
 def _own_addresses(topology: Shape, network: str) -> dict[object, str]:
     """{address: the machine that has it of its own}."""
-    return {address(topology, node, network): node for node in topology.nodes if network in topology.networks_of(node)}
+    return {address(topology, node, network): node for node in topology.nodes_in(network)}
 
 
 def _addresses(topology: Shape) -> list[str]:

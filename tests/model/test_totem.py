@@ -65,8 +65,7 @@ def test_ten_percent_are_not_below_what_a_cluster_tolerates_and_what_is_tolerate
 
 
 def test_the_scenarios_percentages_are_on_their_sides_of_it():
-    percents = [float(word) / 100
-                for word in re.findall(r"([0-9.]+) % of the packets on the heartbeat", FEATURE.read_text())]
+    percents = [float(word) / 100 for word in re.findall(r"([0-9.]+) % of the packets", FEATURE.read_text())]
     totem = Totem.of(load_topology("web-iscsi"))
     assert percents and all(totem.chance_apart(share, 15) > 0.999 for share in percents)
     assert "as many of the packets on the heartbeat network are dropped as the cluster tolerates" in FEATURE.read_text()
