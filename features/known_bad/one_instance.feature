@@ -34,3 +34,10 @@ Feature: Daemons that somebody else starts too
     When the process of "web" hangs
     And the active node is rebooted
     Then the promise "one instance" is broken within 60 seconds
+
+  @twin
+  Scenario: The workers of a web server that is well end with its stop
+    Given the topology "web-iscsi" is up and "web" is answering
+    When the active node is rebooted
+    Then "web" relocates to the standby within 60 seconds
+    And no daemon ran on two nodes

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import yaml
 
-from fenceline.chaos.schedule import Action, Schedule, resolved
+from fenceline.chaos.schedule import Action, Schedule, resolved, service_of
 from fenceline.chaos.sentence import Speaker
 from fenceline.faults import FAULTS, lasts, make_fault
 from fenceline.faults.claims import Once
@@ -28,7 +28,7 @@ class Found:
 def feature_text(found: Found, topology: Topology, notes: Iterable[str] = ()) -> str:
     """The feature; ``notes`` stand above it as comments."""
     schedule = found.schedule
-    service = schedule.service or next(iter(topology.services))
+    service = service_of(topology, schedule.service)
     speaker = Speaker(topology, service)
     lines = [f"# {note}" for note in (*notes, f"breaks in {found.rate} runs; schedule {schedule.key}")]
     lines += [f"Feature: Found by chaos on {topology.name}", "",

@@ -212,7 +212,7 @@ def resolved(fault: str, parameters: Mapping[str, Any], node_of: Callable[[str],
 
 def problems(schedule: Schedule, topology: Topology) -> Iterator[str]:
     """What of ``schedule`` does not fit ``topology``, a line each, with the path to the action."""
-    service = schedule.service or next(iter(topology.services))
+    service = service_of(topology, schedule.service)
     known = roles(topology, service, topology.preferred_nodes(service)[0])
 
     def node_of(words: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import random
+import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import reduce
@@ -61,11 +62,19 @@ class _Software:
         return {"joined_after_s": wait_joined(cluster, self.targets)}
 
 
+def _software_of(topology: Topology, node: str) -> tuple[Sequence[str], str]:
+    """The units of the cluster software on ``node`` in the order in which they start, and a pattern for pgrep -x of the
+    first process of the last one."""
+    stack = topology.stack
+    if node in topology.nodes_with("remote"):
+        return stack.remote_units, "|".join(stack.own_daemons[name] for name in sorted(stack.remote_daemons))
+    return stack.units(topology), stack.first_process
+
+
 def _on_all(cluster: Site, nodes: Sequence[str], action: str) -> None:
     """Has systemd ``action`` the cluster software of ``nodes``, on all at once, without waiting for its end."""
-    topology = cluster.topology
     for node in nodes:
-        words = topology.stack.remote_units if node in topology.nodes_with("remote") else topology.stack.units(topology)
+        words, _ = _software_of(cluster.topology, node)
         cluster.session(node).run(["systemctl", "--no-block", action, *(
             words if action == "start" else reversed(words))], within=20)
 
@@ -253,11 +262,12 @@ class StartInterrupted(OnNode, _Software):
     def inject(self, cluster: Site) -> None:
         _on_all(cluster, self.targets, "stop")
         wait_stopped(cluster, self.targets)
-        first_daemon = cluster.topology.stack.first_process
+        units, first_daemon = _software_of(cluster.topology, self.node)
+        is_there = f"pgrep -x {shlex.quote(first_daemon)} >/dev/null"
         cluster.session(self.node).run(
-            f"systemctl --no-block start {' '.join(cluster.topology.stack.units(cluster.topology))}; "
-            f"for i in $(seq 600); do pgrep -x {first_daemon} >/dev/null && break; sleep 0.05; done; "
-            f"pgrep -x {first_daemon} >/dev/null || exit 9; sleep {self.after:g}", within=120)
+            f"systemctl --no-block start {' '.join(units)}; "
+            f"for i in $(seq 600); do {is_there} && break; sleep 0.05; done; "
+            f"{is_there} || exit 9; sleep {self.after:g}", within=120)
         _on_all(cluster, self.targets, "stop")
 
 

@@ -6,10 +6,12 @@ import contextlib
 import threading
 
 from fenceline.core.clock import Flag
-from fenceline.core.errors import HostError, MachineError
+from fenceline.core.errors import FencelineError, HostError, MachineError
+from fenceline.machines.console import FileTail, why_ended
 from fenceline.machines.hold import Hold
 from fenceline.machines.image import GuestImage
 from fenceline.machines.protocol import DriverContext, Link, MachineSpec, Power
+from fenceline.machines.resets import RESET_STATUS
 
 
 class Cable:
@@ -97,6 +99,14 @@ class MachineBase:
         self._stopped_at = stamp
         self.tell("power.off", stamp, why=why)
         return stamp
+
+    def _kernel_ended(self, status: int, console: FileTail | None, otherwise: str = "crash") -> None:
+        """Its User-Mode Linux has ended by itself, with the exit ``status``: tells why, and starts again what reset."""
+        why = why_ended(console, "sysrq" if status == RESET_STATUS else otherwise)
+        self._ended(why, self.context.clock.now_ns())
+        if status == RESET_STATUS or why == "watchdog":  # its kernel may panic in the middle of that reset
+            with contextlib.suppress(FencelineError):  # it stays off, which is told
+                self.start()
 
     def reset(self, why: str = "reset") -> None:
         with self.lock:

@@ -88,6 +88,14 @@ def test_the_software_of_a_remote_node_is_its_own(tmp_path):
         assert _commands(cluster, "remote1") == ["systemctl --no-block stop pacemaker_remote"]
 
 
+def test_the_start_that_is_interrupted_on_a_remote_node_is_that_of_its_own_software(tmp_path):
+    with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
+        cluster.sessions["remote1"].answer = lambda command: 1 if command[0] == "pgrep" else 0  # it has stopped
+        make_fault("start-interrupted", node="remote1").inject(cluster)
+        started, = (command for command in _commands(cluster, "remote1") if " start " in command)
+        assert started.startswith("systemctl --no-block start pacemaker_remote;") and "-x pacemaker-remot " in started
+
+
 def test_software_that_does_not_stop(soft):
     soft.deaf = {OTHER}
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):

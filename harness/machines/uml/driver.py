@@ -13,10 +13,10 @@ from fenceline.guest.base import seed_built_in
 from fenceline.guest.seed import Seed
 from fenceline.machines import process
 from fenceline.machines.base import MachineBase
-from fenceline.machines.console import FileTail, why_ended
+from fenceline.machines.console import FileTail
 from fenceline.machines.image import GuestImage
 from fenceline.machines.protocol import AgentStream, DriverContext, FileStream, MachineSpec
-from fenceline.machines.resets import RESET_STATUS, telling_of_resets
+from fenceline.machines.resets import telling_of_resets
 from fenceline.machines.uml.kernel import is_own_wanted, kernel_for, settle
 
 
@@ -93,12 +93,7 @@ class UmlMachine(MachineBase):
                 return
             with contextlib.suppress(MachineError):
                 process.kill_group(started.pid)  # children of a kernel that died
-            status = started.wait()
-            why = why_ended(self._said, "sysrq" if status == RESET_STATUS else "crash")
-            self._ended(why, self.context.clock.now_ns())
-            if status == RESET_STATUS or why == "watchdog":  # its kernel may panic in the middle of that reset
-                with contextlib.suppress(HostError):  # no longer there: the machine stays off, which is told
-                    self.start()
+            self._kernel_ended(started.wait(), self._said)
 
     def _has_power(self) -> bool:
         return self._process is not None

@@ -11,10 +11,9 @@ from fenceline.core.errors import FencelineError, MachineError
 from fenceline.guest.seed import Seed
 from fenceline.machines import process
 from fenceline.machines.base import MachineBase
-from fenceline.machines.console import SOFTDOG_FIRES, FileTail, why_ended
+from fenceline.machines.console import SOFTDOG_FIRES, FileTail
 from fenceline.machines.image import GuestImage
 from fenceline.machines.protocol import DriverContext, MachineSpec, Power
-from fenceline.machines.resets import RESET_STATUS
 from fenceline.machines.virtual.build import VirtualKernel
 from fenceline.machines.virtual.calendar import Machine as Place
 from fenceline.machines.virtual.clock import VirtualClock
@@ -121,12 +120,8 @@ class VirtualMachine(MachineBase):
             if boot != self._boots or self._kernel.pid is None:
                 return
             status = self._kernel.reap()
-            why = why_ended(self._said, "sysrq" if status == RESET_STATUS else "panic" if self._panics else "crash")
             self._lose_caches()
-            self._ended(why, self._clock.now_ns())
-            if status == RESET_STATUS or why == "watchdog":  # its kernel may panic in the middle of that reset
-                with contextlib.suppress(FencelineError):  # it stays off, which is told
-                    self.start()
+            self._kernel_ended(status, self._said, "panic" if self._panics else "crash")
 
     def _has_power(self) -> bool:
         return self._kernel.pid is not None
