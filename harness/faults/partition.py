@@ -283,7 +283,7 @@ class PartitionBridge(_LostLinks):
     node: Annotated[Node, ", the one in the middle of three or more"]
     networks: Networks
     name: ClassVar[str] = "partition-bridge"
-    samples: ClassVar[tuple[str, ...]] = ("node={third} networks={heartbeat-nets}",)
+    samples: ClassVar[tuple[str, ...]] = ("node={third} networks={heartbeat-nets} ?three members",)
     says: ClassVar[tuple[Says, ...]] = (Says("the <networks> splits into two halves that both hear <node>"),)
     heal_says: ClassVar[tuple[Says, ...]] = MENDED
 

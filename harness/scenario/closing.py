@@ -166,7 +166,7 @@ def become_whole(cluster: Any) -> bool:
     """
     log: EventLog = cluster.log
     log.record("scenario", None, "healing", {"faults": [active.fault.name for active in cluster.faults.active]})
-    if cluster.faults.heal_all():
+    if cluster.faults.heal_all() and (not _first_member_comes(cluster) or cluster.faults.heal_all()):
         return False
     ending = _Ending(cluster)
     begun = log.clock.now()
@@ -179,6 +179,23 @@ def become_whole(cluster: Any) -> bool:
         "seconds": round(log.clock.now() - begun, 3), "within": within, "problems": ending.problems,
         "switched_on": ending.switched_on, "rebooted": ending.rebooted, "cleaned": ending.cleaned})
     return not ending.problems
+
+
+def _first_member_comes(cluster: Any) -> bool:
+    """Whether no member is online, and one comes in time. What takes a command of the cluster to heal has to wait for
+    that, where all members have only just got their power back."""
+    def is_one_online() -> bool:
+        with contextlib.suppress(ClusterError):
+            return bool(cluster.stack.state().online())
+        return False
+
+    if is_one_online():
+        return False
+    with contextlib.suppress(ClusterError):
+        cluster.poll(is_one_online, cluster.topology.form_deadline * cluster.driver.slowdown, "a member to be online",
+                     rarer=_WHOLE_RARER)
+        return True
+    return False
 
 
 @dataclass

@@ -267,6 +267,18 @@ def test_what_can_not_be_healed_is_told_and_nothing_is_waited_for(healthy):
     assert [event.kind for event in healthy.log.events()][-1] == "fault.unhealed"
 
 
+@pytest.mark.parametrize(("after", "is_whole"), [(5, True), (5000, False)])
+def test_what_only_a_member_can_heal_waits_for_the_first_one(healthy, after, is_whole):
+    """Seen: both members had just booted, and whether the cluster became whole was left open."""
+    def boots() -> None:
+        healthy.stack.deaf, healthy.stack.broken = False, None
+    healthy.faults.inject(make_fault("standby", node=B))
+    healthy.stack.deaf, healthy.stack.broken = True, ClusterError("no member tells")
+    healthy.clock.soon(after, boots)
+    assert become_whole(healthy) is is_whole
+    assert bool(healthy.faults.active) is not is_whole
+
+
 @pytest.mark.parametrize(("harm", "said"), [
     (lambda cluster: cluster.quorum.update({B: None}), "rs-02 has not joined: its agent reports no quorum"),
     (lambda cluster: cluster.answering.update(web=False), "web does not answer on its VIP"),
