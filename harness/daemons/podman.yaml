@@ -8,8 +8,11 @@ ask: {http: /cgi-bin/who}
 parameters:
   image: localhost/@service@
   name: "@service@"
-  # the node's own name and network; and what a small guest has no use for is left out
-  run_opts: --network=host --uts=host --cgroups=disabled --security-opt=seccomp=unconfined -v @mountpoint@:/srv/pages:ro
+  # The node's own name and network; and what a small guest has no use for is left out. As process 1 httpd does not
+  # heed SIGTERM: each stop would take 30 s.
+  run_opts: >-
+    --network=host --uts=host --cgroups=disabled --security-opt=seccomp=unconfined --stop-signal=SIGKILL
+    -v @mountpoint@:/srv/pages:ro
   run_cmd: httpd -f -p @port@ -h /srv
 files:
   /etc/fenceline/container/who: |

@@ -59,6 +59,7 @@ class _Play:
     decided: bool = False                                  # somebody was fenced just now
     fenced: set[str] = field(default_factory=set)          # whose power a fencing device cut, and did not confirm yet
     safe: set[str] = field(default_factory=set)            # of those that are off, whom the cluster knows to be fenced
+    anew: dict[str, frozenset[str]] = field(default_factory=dict)  # whom those see that a fault had start anew
     replicas: Replicas = field(default_factory=Replicas)
 
     def take(self, event: Event) -> bool:
@@ -81,9 +82,28 @@ class _Play:
             return self._takes_key(event)
         elif self._is_back(event):
             self._returned(node)
+        elif event.kind == "quorum":
+            return self._starts_anew(event)
         else:
             return self.replicas.take(event, self.topology)
         return True
+
+    def _starts_anew(self, event: Event) -> bool:
+        """Whether ``event`` is of a member whose cluster software a fault has ended, until it has quorum again."""
+        node, seen = event.node, frozenset(event.data.get("members") or ())
+        if event.data["quorate"]:
+            return self.anew.pop(node, None) is not None
+        if node in self.anew or not seen and node in self.now.cost.victims | self.now.cost.left:
+            self.anew[node] = seen
+        return node in self.anew
+
+    def _waiting_for_all(self, cost: Cost) -> frozenset[str]:
+        """Who has started anew and counts for nothing: by ``wait_for_all`` it waits for members that ``cost`` keeps
+        away, and for no others."""
+        members = frozenset(self.topology.cluster_nodes)
+        return frozenset(node for node, seen in self.anew.items()
+                         if self.topology.stack.quorum.wait_for_all and seen and seen != members
+                         and members - seen <= cost.lost | cost.left)
 
     def _is_told_off(self, event: Event) -> bool:
         """Whether ``event`` is the answer of a fencing device, asked once more after it cut the power, that ends the
@@ -122,8 +142,8 @@ class _Play:
         self.off.add(node)
         self.safe.discard(node)
         (self.fenced.add if event.data.get("why") == "fence" else self.fenced.discard)(node)
-        self.paused.pop(node, None)
-        self.running.pop(node, None)
+        for those in (self.paused, self.running, self.anew):
+            those.pop(node, None)
 
     def _is_victim(self, node: str, at_ns: int) -> bool:
         if node in self.now.victims:
@@ -148,8 +168,8 @@ class _Play:
         for node in sorted(self.away | set(self.paused)):
             cost |= damage.machine_lost(self.topology, node)
             befell |= damage.machine_lost(self.topology, node)
-        behind = self.replicas.unfit(self.topology, cost, at_ns)
-        cost, befell = cost | behind, befell | behind
+        follows = self.replicas.unfit(self.topology, cost, at_ns) | Cost(left=self._waiting_for_all(cost))
+        cost, befell = cost | follows, befell | follows
         split, victims = cut_off(self.topology, cost), legitimate_victims(self.topology, cost)
         self._remember(self.now.victims - victims, at_ns)
         self.split = split

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from functools import reduce
+from operator import or_
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, is_expected
 from fenceline.judge.causes import Cause, Causes, Split
 from fenceline.judge.cluster_fs import cluster_fs_losses
-from fenceline.judge.demand import bound, hits, needed, obstacle
+from fenceline.judge.demand import bound, has_quorum, hits, needed, obstacle
 from fenceline.judge.findings import Tally
 from fenceline.judge.history import Ended, History, part_key
 from fenceline.judge.impairment import Impairment, impairments
@@ -42,8 +44,9 @@ def moved_only_for_cause(history: History) -> Finding:
     A reason is what costs the node that it is on, its storage host, or the service itself (``Cost``); for who
     depends on another service, or shares its fate, that one's reason, and its going back. Where the failover domain
     says ``failback: true``, each return of a node that is preferred is a reason to go there, once, and so is each
-    failure there that the cluster forgets. What nothing could run may come and go, and so may what stopped with its
-    machine: whether that had to stop, other promises tell. Of a service that is active on all nodes this is said of
+    failure there that the cluster forgets. What nothing could run may come and go, and so may what faults had left
+    without quorum, or what stopped with its machine: whether that had to stop, other promises tell. A stop counts from
+    its beginning, where the cluster software tells that. Of a service that is active on all nodes this is said of
     each one's own.
     """
     tally = Tally("moved only for cause")
@@ -93,7 +96,8 @@ def _objection(history: History, causes: Causes, when: list[tuple[int, Impairmen
     reasons = list(_reasons(history, causes, one))
     # it is the answer to all that was in force
     if (any([_take(history, used, cause, one) for cause in reasons]) or one.how in (Lost.OFF, Lost.UNKNOWN)
-            or _is_excused(history, causes, when, one) or _follows(history, one) or _made_room(history, causes, one)):
+            or _is_excused(history, causes, when, one) or _lost_quorum(history, causes, one) or _follows(history, one)
+            or _made_room(history, causes, one)):
         return None
     before = next(iter(reasons), None)
     one = _as_meant(history, causes, one)
@@ -158,11 +162,39 @@ def _lost_its_carrier(history: History, one: Interruption) -> bool:
 def _is_excused(history: History, causes: Causes, when: list[tuple[int, Impairment]], one: Interruption) -> bool:
     """Whether nothing could run the service when it stopped, or shortly before: what comes later is no reason. Nor is
     what was over when it came to where it then stopped: it ran there well."""
-    since_ns = max(one.begin_ns - causes.answer_ns, one.since_ns)
+    since_ns = max(_stop_begun_ns(history, one) - causes.answer_ns, one.since_ns)
     for index, (at_ns, impairment) in enumerate(when):
         until_ns = when[index + 1][0] if index + 1 < len(when) else history.log_end_ns
         if at_ns <= one.begin_ns and until_ns >= since_ns and obstacle(
                 history.topology, one.service, impairment.cost, goes_on=True):
+            return True
+    return False
+
+
+def _stop_begun_ns(history: History, one: Interruption) -> int:
+    """When the cluster began to stop it, which may be long before that shows: a daemon that does not heed SIGTERM
+    serves on until it is killed. Where nobody told, when it showed."""
+    earliest_ns = max(one.since_ns, one.begin_ns - round(history.topology.stack.action_timeout_s * SECOND))
+    return next((event.t_ns for event in history.kinds("stop.begin")
+                 if event.node == one.old and earliest_ns <= event.t_ns <= one.begin_ns), one.begin_ns)
+
+
+def _lost_quorum(history: History, causes: Causes, one: Interruption) -> bool:
+    """Whether it had to be stopped, as its node was left with too few for a quorum, and faults account for each member
+    that it missed. Their costs don't tell that: a lossy network or a daemon that is killed may cost a member, or not.
+    A remote node goes by whichever member holds its connection."""
+    topology = history.topology
+    if topology.stack.quorum.without_quorum != "stop":
+        return False
+    members = frozenset(topology.cluster_nodes)
+    earliest_ns = max(one.sought_ns, _stop_begun_ns(history, one) - causes.answer_ns)
+    for event in history.kinds("quorum"):
+        seen = frozenset(event.data.get("members") or ())
+        if (event.data["quorate"] or not seen or one.old in members - {event.node}
+                or not earliest_ns <= event.t_ns <= one.begin_ns + event.late_ns):
+            continue
+        cost = reduce(or_, (cause.cost for cause in causes.in_force(event.t_ns)), Cost())
+        if not has_quorum(topology, cost, seen) and all(causes.took(node, event.t_ns) for node in members - seen):
             return True
     return False
 
@@ -200,7 +232,7 @@ def _made_room(history: History, causes: Causes, one: Interruption) -> bool:
 def _reasons(history: History, causes: Causes, one: Interruption) -> Iterator[Cause | Split]:
     """What may have interrupted it, the latest first."""
     topology = history.topology
-    in_place = one.new == one.old
+    in_place, stopped_ns = one.new == one.old, _stop_begun_ns(history, one)
     sharing = (needed if in_place else bound)(topology, one.service)
     machines = {one.old, *(topology.storage_host(name) for name in sharing)}
     for cause in reversed(causes.faults):
@@ -213,8 +245,9 @@ def _reasons(history: History, causes: Causes, one: Interruption) -> Iterator[Ca
         if not hit:
             continue
         since_ns = one.begin_ns
-        if cause.begin_ns <= one.begin_ns and _fails_checks(topology, sharing, one.old, cost, in_place=in_place):
-            since_ns = max(cause.begin_ns, since_ns - _checked_ns(topology))
+        if cause.begin_ns <= one.begin_ns:
+            hangs = _fails_checks(topology, sharing, one.old, cost, in_place=in_place)
+            since_ns = max(cause.begin_ns, stopped_ns - (_checked_ns(topology) if hangs else 0))
         if _was_put_off(causes, sharing, cause, one.begin_ns) or any(
                 causes.lasts(cause, node, since_ns) for node in machines if node is not None):
             yield cause

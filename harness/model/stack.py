@@ -121,6 +121,8 @@ class StackModel(Strict):
     #: Where a member says whom the cluster wants to fence: (file, pattern with the groups target and why). None where
     #: no file does.
     unclean_log: ClassVar[tuple[str, str] | None] = None
+    #: Likewise where a node says that it begins to stop a resource, with the group resource.
+    stop_log: ClassVar[tuple[str, str] | None] = None
 
     @property
     def packets_port(self) -> int | None:

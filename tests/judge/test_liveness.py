@@ -285,6 +285,18 @@ def test_a_fenced_node_that_still_boots_is_no_reserve():
     assert finding.verdict is PASS and "not demanded" in finding.reason
 
 
+@pytest.mark.parametrize(("waits", "cost", "seen", "verdict"), [
+    (True, Cost(victims=frozenset({B})), (A, B), PASS), (False, Cost(victims=frozenset({B})), (A, B), FAIL),
+    (True, Cost(), (A, B), FAIL), (True, Cost(victims=frozenset({B})), (B,), FAIL)])
+def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, seen, verdict):
+    """Of three, rs-03 is off. Not where it was not to wait, ended for nothing, or misses who is there."""
+    log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
+    log.fault(2, "power-cut", C, cost=Cost(lost=frozenset({C}))).off(2, C, "power_off")
+    log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
+    finding = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).finding("liveness at the end")
+    assert finding.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in finding.reason
+
+
 def test_a_slow_machine_may_take_longer_to_come_back():
     def log(**ready):
         return outage(dark().add(0.4, "scenario", None, "ready", service="web", **ready), 400, until=500)

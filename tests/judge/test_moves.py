@@ -87,6 +87,23 @@ def drawn_back() -> Log:
     return moved(log.mount(10, A).vip(10.1, A).listen(10.2, A), 30, A, B)
 
 
+def alone(cost: Cost, *seen: str, **quorum: Any) -> Log:
+    """Of three, rs-03 is off; from 20 s on a fault costs ``cost``, and rs-01 has no quorum, sees ``seen`` and stops
+    ``web`` until 42 s."""
+    log = base(3, **quorum).fault(5, "power-cut", C, cost=Cost(lost=frozenset({C}))).off(5, C, "power_off")
+    log.quorum(7, A, True, A, B).fault(20, "some-fault", id=2, healed=38, cost=cost).quorum(22, A, False, *seen)
+    return log.listen(23, A, False).quorum(40, A, True, A, B).listen(42, A)
+
+
+LOSSY = Cost(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+
+
+def stopped_slowly(begun: float, node: str = A) -> Log:
+    """rs-01 is unfit from 10 to 20 s; ``node`` begins a stop at ``begun``, and ``web`` shows that at 50 s."""
+    log = base().fault(10, "interface-down", A, healed=20, cost=Cost(unfit=frozenset({A})))
+    return mended(log.add(begun, "guest", node, "stop.begin", 0.27, resource="web-daemon"), 50, A)
+
+
 def judged(log: Log, end: float = 120):
     return log.end(end).finding(MOVED)
 
@@ -163,6 +180,15 @@ def judged(log: Log, end: float = 120):
         5, "target-stop", SAN, healed=11, cost=Cost(stopped=frozenset({"web"}), victims=frozenset({A, B})))), FAIL),
     ("without quorum nobody may run it", lambda: mended(base(3).fault(10, "power-off-several", B, C, cost=Cost(
         lost=frozenset({B, C}))), 15, A), PASS),
+    ("a lossy network has cost it the quorum", lambda: alone(LOSSY, A), PASS),
+    ("Corosync was killed on the other one that was left", lambda: alone(Cost(victims=frozenset({B})), A), PASS),
+    ("it misses one for whom there is no reason", lambda: alone(HARMLESS, A), FAIL),
+    ("it has no quorum, though it sees enough", lambda: alone(LOSSY, A, B), FAIL),
+    ("it has no quorum, and was to go on without", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
+    ("it has its quorum again, and is restarted once more", lambda: mended(alone(LOSSY, A), 45, A), FAIL),
+    ("a stop that was begun under a fault takes long", lambda: stopped_slowly(12), PASS),
+    ("a stop that was begun long after it", lambda: stopped_slowly(45), FAIL),
+    ("a stop that another node had begun", lambda: stopped_slowly(12, B), FAIL),
     ("a split that may cost either", lambda: mended(base().fault(10, "network-cut", B, cost=Cost(unheard=frozenset(
         {("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)), 12, A), PASS),
     ("a split that moved it", split, PASS),

@@ -173,6 +173,17 @@ def test_whom_pacemaker_wants_to_fence_is_told(tmp_path, pipe):
         {"kind": "unclean", "data": {"target": "far", "why": "connection is unrecoverable"}}]
 
 
+def test_that_pacemaker_begins_a_stop_is_told(tmp_path, pipe):
+    path = tmp_path / "pacemaker.log"
+    path.write_text("")
+    whole = agent.Agent({"lines": {"stop.begin": [str(path), Pacemaker.stop_log[1]]}}, pipe[1])
+    head = "Jan 15 08:02:02.348 host-01 pacemaker-execd     [163] (log_execute) \tinfo: executing - rsc:web-resource"
+    path.write_text(f"{head} action:start call_id:31\n{head} action:stop call_id:41\n")
+    whole.look_at_lines()
+    assert [json.loads(line) for line in whole.out._lines] == [
+        {"kind": "stop.begin", "data": {"resource": "web-resource"}}]
+
+
 REGISTERED = """SPC-3 PR Registrations:
 iSCSI Node: iqn.2026-01.io.fenceline:web:node1,i,0x00023d000001 Key: 0x00000000ab120001 PRgen: 0x00000001
 iSCSI Node: iqn.2026-01.io.fenceline:web:node2,i,0x00023d000001 Key: 0x00000000ab120002 PRgen: 0x00000002

@@ -72,6 +72,8 @@ class Pacemaker(StackModel):
     unclean_log: ClassVar[tuple[str, str]] = (
         "/var/log/pacemaker/pacemaker.log",
         r"(?:Cluster|Remote) node (?P<target>\S+) (?:will be fenced|is unclean): (?P<why>.+)")
+    #: As the executor says it (log_execute in daemons/execd/execd_commands.c).
+    stop_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:stop ")
 
     kind: Literal["pacemaker"] = "pacemaker"
     token: Duration = Field(1.0, ge=0.1, description="corosync totem token")
