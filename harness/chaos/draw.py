@@ -182,7 +182,7 @@ class Repertoire:
         order = tuple(chance.ordered(self.topology.preferred_nodes(self.service)))
         sample = chance.one_of(drawn(FAULTS[name]))
         fault = self._make(name, sample, order)
-        if fault is None:
+        if fault is None or not found and self._is_in_vain_at_first(fault):
             return None
         fault = self._varied(chance, fault)
         ends_by_itself = lasts(fault) is not None
@@ -210,6 +210,11 @@ class Repertoire:
             return self._draft_of(action, length, found)
         except FencelineError:
             return None  # the node that serves then may be one that the fault can't hit
+
+    def _is_in_vain_at_first(self, fault: Any) -> bool:
+        """Whether ``fault`` has no effect on the node that serves, and is for the one that does in the beginning."""
+        home = self.topology.preferred_nodes(self.service)[0]
+        return getattr(fault, "on_serving", None) is False and home in fault.targets
 
     def _instead(self, node: str | None, when: dict[str, Any], found: Sequence[_Draft]) -> str | None:
         """Who takes over, where ``node`` is likely to be away ``when``, or nobody to serve: the action would be left

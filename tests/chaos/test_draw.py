@@ -193,6 +193,13 @@ def test_a_service_is_never_moved_to_whoever_serves_it_then(web):
     assert drawn == {("move", "rs-01"), ("move", "rs-02"), ("ban", SERVES_NOW)}
 
 
+def test_the_first_action_does_not_move_a_service_to_where_it_is(web):
+    """Seen: it was left out, and one episode in a hundred proved nothing for that."""
+    repertoire = Repertoire(web, Profile(ground="any", faults={"move": 1}))
+    drawn = [[action.parameters["node"] for action in repertoire.draw(seed, 60.0).actions] for seed in range(40)]
+    assert {nodes[0] for nodes in drawn} == {"rs-02"} and any("rs-01" in nodes for nodes in drawn)
+
+
 def test_what_waits_for_a_moment_is_in_force_all_the_time(web):
     action = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "after": "fencing starts",
                                     "for": 5})
