@@ -122,13 +122,19 @@ class Causes:
         return tuple(sorted(found, key=lambda cause: cause.begin_ns))
 
     def _together(self, record: FaultRecord) -> Cost:
-        """Of the disks with SBD's pills one after the other may be lost: the one that leaves too few costs it."""
-        if not record.cost.pills:
+        """Of the disks with SBD's pills one after the other may be lost: the one that leaves too few costs it. A member
+        that leaves while the cluster may not unmount its cluster file system is fenced by the others' lock manager."""
+        topology, begin_ns = self.history.topology, record.begin.t_ns
+        locking = [name for name, service in topology.services.items()
+                   if service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints]
+        if not record.cost.pills and not (locking and record.cost.left):
             return Cost()
-        begin_ns = record.begin.t_ns
-        gone = [other.cost.pills for other in fault_records(self.history)
-                if other.begin.t_ns <= begin_ns and (other.over_ns is None or other.over_ns > begin_ns)]
-        return pills_lost(self.history.topology, frozenset().union(*gone))
+        cost = reduce(or_, (other.cost for other in fault_records(self.history)
+                            if other.begin.t_ns <= begin_ns and (other.over_ns is None or other.over_ns > begin_ns)),
+                      record.cost)
+        with_locks = frozenset(node for node in record.cost.left.intersection(topology.cluster_nodes)
+                               for name in locking if name in cost.unmanaged or (name, node) in cost.unmanaged_on)
+        return Cost(victims=with_locks) | (pills_lost(topology, cost.pills) if record.cost.pills else Cost())
 
     def _strikes(self, record: FaultRecord) -> list[int]:
         begin_ns, end_ns = record.begin.t_ns, record.over_ns or self.history.log_end_ns

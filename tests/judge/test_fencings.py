@@ -347,3 +347,18 @@ def test_who_is_unclean_while_it_is_alone_is_fenced_when_somebody_can(what, uncl
     if unclean:
         log.add(unclean, "guest", A, "unclean", target=A, why="web-daemon failed there")
     assert shot(log, fenced, A).end(200).finding(CAUSE).verdict is verdict
+
+
+@pytest.mark.parametrize(("name", "cost", "healed", "verdict"), [
+    ("gfs2-iscsi", Cost(unmanaged=frozenset({"farm"})), None, PASS),
+    ("gfs2-iscsi", Cost(unmanaged_on=frozenset({("farm", "gfs-01")})), None, PASS),
+    ("gfs2-iscsi", Cost(unmanaged_on=frozenset({("farm", "gfs-02")})), None, FAIL),
+    ("gfs2-iscsi", Cost(unmanaged=frozenset({"farm"})), 8, FAIL), ("gfs2-iscsi", HARMLESS, None, FAIL),
+    ("web-iscsi", Cost(unmanaged=frozenset({"web"})), None, FAIL)])
+def test_who_leaves_in_maintenance_with_a_cluster_file_system_mounted_is_fenced(name, cost, healed, verdict):
+    """Seen: dlm_controld's "fence request 1 ... procdown", after a reboot."""
+    about = load_topology(name)
+    node = about.cluster_nodes[0]
+    log = Log(about).ready(1).fault(5, "maintenance", healed=healed, cost=cost)
+    log.fault(10, "reboot", node, id=2, cost=Cost(left=frozenset({node})))
+    assert shot(log, 12, node).end(60).finding(CAUSE).verdict is verdict
