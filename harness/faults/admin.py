@@ -126,7 +126,8 @@ class ConfigChange(OnCluster):
 
         def is_so() -> bool:
             seen.clear()
-            seen.update({node: cluster.stack.property(self.key, node) for node in cluster.stack.state().online()})
+            seen.update({node: cluster.stack.property(self.key, node) for node in cluster.stack.state().online()
+                         if node in cluster.topology.cluster_nodes})  # a remote node has no copy
             return bool(seen) and set(seen.values()) == {wanted}
         try:
             cluster.poll(is_so, _SPREAD, f"{self.key} to be {wanted} in every member's own copy", FaultError)

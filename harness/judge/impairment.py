@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice, takewhile
 
@@ -212,8 +212,9 @@ def impairments(history: History) -> list[tuple[int, Impairment]]:
         if play.active.pop(name, None) is not None:
             look(at_ns)
 
-    for event in history.kinds("fault.begin", "fault.healed", "power.on", "power.off", "power.paused",
-                               "power.resumed", "quorum", "agent.start", "drbd.disk", "scsi.key", "bmc.done"):
+    for event in _after_start_delay(history.topology, history.kinds(
+            "fault.begin", "fault.healed", "power.on", "power.off", "power.paused", "power.resumed", "quorum",
+            "agent.start", "drbd.disk", "scsi.key", "bmc.done")):
         while over and over[0][0] < event.t_ns:
             end(*over.pop(0))
         if event.kind.startswith("fault."):
@@ -229,6 +230,24 @@ def impairments(history: History) -> list[tuple[int, Impairment]]:
         if at_ns <= history.log_end_ns:
             end(at_ns, name)
     return found
+
+
+def _after_start_delay(topology: Topology, events: Sequence[Event]) -> Sequence[Event]:
+    """``events``, but the quorum that a member has while SBD_DELAY_START holds its Pacemaker back comes when that is
+    over, if it is still on then: before, it can run nothing."""
+    sbd = topology.fencing.sbd
+    if sbd is None or not sbd.delay_start:
+        return events
+    found: list[Event] = []
+    until: dict[str, int] = {}
+    for event in events:
+        if event.kind == "power.on" and not event.data.get("baseline"):
+            until[event.node] = event.t_ns + round(sbd.delay_start * SECOND)
+        elif event.kind == "power.off":
+            found = [one for one in found if one.node != event.node or one.t_ns <= event.t_ns]
+        is_early = event.kind == "quorum" and event.t_ns < until.get(event.node, 0)
+        found.append(replace(event, t_ns=until[event.node]) if is_early else event)
+    return sorted(found, key=lambda event: event.t_ns)
 
 
 def in_force(when: list[tuple[int, Impairment]], begin_ns: int, end_ns: int) -> list[tuple[int, Impairment]]:

@@ -6,6 +6,9 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.faults import make_fault
+from fenceline.model.load import load_topology
+from fenceline.stacks.state import ClusterState
+from tests.fakes import make_cluster
 
 KEY = "cluster-recheck-interval"  # 60s in every topology
 
@@ -63,6 +66,13 @@ def test_a_change_reaches_every_copy_of_the_configuration(cluster):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
     assert fault.confirm_healed(cluster) and cluster.stack.properties[KEY] == "60s"
+
+
+def test_a_remote_node_has_no_copy_of_the_configuration_to_ask_for(tmp_path, monkeypatch):
+    """Seen: its cibadmin failed, and the change could not be healed."""
+    with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
+        monkeypatch.setattr(ClusterState, "online", lambda _: ("node1", "node2", "remote1"))
+        assert cluster.faults.inject(make_fault("config-change")).evidence == {KEY: {"node1": "73s", "node2": "73s"}}
 
 
 def test_what_was_not_there_before_is_taken_out_again(cluster):

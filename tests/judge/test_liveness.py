@@ -10,7 +10,7 @@ from fenceline.judge.demand import legitimate_victims, obstacle
 from fenceline.judge.impairment import impairments
 from fenceline.judge.settling import open_matters
 from fenceline.model.cost import Cost
-from fenceline.model.load import parse_topology
+from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, C, Log, farm, topology
 
@@ -283,6 +283,17 @@ def test_a_fenced_node_that_still_boots_is_no_reserve():
     log.fault(10, "power-off", B, id=2).off(10, B, "power_off").agent(11, A).quorum(80, A, True, A)
     finding = outage(log, 90, begin=10).finding("liveness at the end")
     assert finding.verdict is PASS and "not demanded" in finding.reason
+
+
+@pytest.mark.parametrize(("stopped", "verdict"), [(15, PASS), (30, FAIL)])
+def test_nor_is_one_whose_pacemaker_sbd_holds_back_at_its_boot(stopped, verdict):
+    """Seen: Corosync had its quorum 14 s before Pacemaker was started, and the other node was stopped in between."""
+    log = Log(topology().model_copy(update={"fencing": load_topology("web-iscsi-sbd").fencing})).baseline().ready(0.5)
+    log.fault(2, "reset", B, healed=8, cost=Cost(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
+    log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, cost=Cost(left=frozenset({A})))
+    log.listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(stopped + 33, B)
+    finding = outage(log, stopped + 33, begin=stopped).finding("liveness at the end")
+    assert finding.verdict is verdict, finding.reason
 
 
 @pytest.mark.parametrize(("waits", "cost", "seen", "verdict"), [
