@@ -34,7 +34,6 @@ FAMILY = (
 
 _NOTICED = 10.0  # s beyond DRBD's own times within which it says what has become of it
 _SYNCED = 120.0  # s, beside what the copying takes
-_LEAST_RATE = 250 * 1024  # bytes/s that a resync keeps under load where DRBD chooses: c-min-rate of drbd.conf(5)
 #: Data and metadata, written and read, and resync: bits of enable_faults, see drbd_int.h.
 _ALL_IO = 0b111111
 _FAULTS = "/sys/module/drbd/parameters"
@@ -161,7 +160,7 @@ class _OneReplica(OnNode):
 
     def heals_within(self, cluster: Site) -> float:
         one = settings(cluster, self.resource)
-        return _SYNCED + one.size / (one.resync_rate or _LEAST_RATE)
+        return _SYNCED + one.copying_s(one.size)
 
     def confirm_healed(self, cluster: Site) -> dict[str, Any]:
         waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), self.heals_within(cluster),

@@ -180,6 +180,10 @@ class StorageKind:
         """What keeps it from being whole in the standing ``cluster``, in words."""
         return []
 
+    def resync_s(self, cluster: Any) -> float:
+        """For how long (s) a resync that is under way in the standing ``cluster`` may go on at most; 0: none is."""
+        return 0.0
+
 
 #: Every kind of storage, by its name.
 STORAGE: Registry[StorageKind] = Registry("storage", whole=False)

@@ -29,6 +29,7 @@ from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event
 from fenceline.model.fencing import SCSI
+from fenceline.model.storage import kinds_in
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import BROKEN_AS_EXPECTED, Judgement, Verdict
 from fenceline.observe.log import EventLog
@@ -172,9 +173,12 @@ def become_whole(cluster: Any) -> bool:
     begun = log.clock.now()
     topology = cluster.topology
     within = topology.boot_time + (topology.boot_deadline + topology.form_deadline) * cluster.driver.slowdown
-    with contextlib.suppress(ClusterError):  # what is missing is told
-        cluster.poll(ending.is_whole, within, "the cluster to be whole again", rarer=_WHOLE_RARER,
-                     again=_WHOLE_AGAIN_S)
+    ending.wait(within)
+    if ending.problems and (resync_s := sum(kind.resync_s(cluster) for kind in kinds_in(topology))):
+        # how long that takes is a matter of the disk's size; what has waited for it is done afterwards
+        more = math.ceil(resync_s + topology.stack.action_timeout_s)
+        within += more
+        ending.wait(more)
     log.record("scenario", None, "whole", {
         "seconds": round(log.clock.now() - begun, 3), "within": within, "problems": ending.problems,
         "switched_on": ending.switched_on, "rebooted": ending.rebooted, "cleaned": ending.cleaned})
@@ -208,6 +212,12 @@ class _Ending:
     rebooted: list[str] = field(default_factory=list)
     cleaned: list[str] = field(default_factory=list)
     _off_since: dict[str, float] = field(default_factory=dict)
+
+    def wait(self, within: float) -> None:
+        """Until nothing is missing any more, ``within`` s at most."""
+        with contextlib.suppress(ClusterError):  # what is missing is told
+            self.cluster.poll(self.is_whole, within, "the cluster to be whole again", rarer=_WHOLE_RARER,
+                              again=_WHOLE_AGAIN_S)
 
     def is_whole(self) -> bool:
         """Looks, and does what is to be done; whether nothing is missing any more."""

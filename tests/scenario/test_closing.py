@@ -16,9 +16,11 @@ from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.cost import Cost
 from fenceline.model.event import Event
+from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.scenario.closing import become_whole, settle, undecided_without
+from tests.fakes import make_cluster
 from tests.judge.logs import A, B, Log, green, topology
 from tests.judge.test_whole import base
 
@@ -286,6 +288,18 @@ def test_what_only_a_member_can_heal_waits_for_the_first_one(healthy, after, is_
 def test_what_is_missing_in_the_end_is_told(healthy, harm, said):
     harm(healthy)
     assert whole(healthy)["problems"] == [said]
+
+
+@pytest.mark.parametrize(("replication", "takes", "is_whole", "within"), [
+    ("SyncTarget", 300, True, 440), ("SyncTarget", 5000, False, 440), ("Off", 300, False, 240)])
+def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, replication, takes, is_whole, within):
+    """Seen: under load DRBD copied 0.7 MiB/s, as it does by default, and was given up on with a sixth to go."""
+    with make_cluster(load_topology("mysql-drbd-heartbeat"), tmp_path) as cluster:
+        well = dict(cluster.drbd["vm02"])
+        cluster.drbd["vm02"] |= {"disk": "Inconsistent", "replication": replication, "kib": 40_000}
+        cluster.clock.soon(takes, lambda: cluster.drbd.update(vm02=well))
+        told = whole(cluster)
+    assert (not told["problems"], told["within"]) == (is_whole, within)
 
 
 def test_configurations_that_differ(healthy, monkeypatch):

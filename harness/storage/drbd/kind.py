@@ -148,6 +148,11 @@ class DrbdKind(StorageKind):
                     found.append(f"{one.name} on {node} differs from its peer by {state['kib']} KiB")
         return found
 
+    def resync_s(self, cluster: Any) -> float:
+        return sum(one.copying_s(1024 * state.get("kib", 0))
+                   for one in self.said(cluster.topology) for node in cluster.topology.cluster_nodes
+                   if (state := cluster.agents.drbd_of(node, one.name)).get("replication") == "SyncTarget")
+
 
 def _managed(one: Drbd) -> Managed:
     looks = (

@@ -9,6 +9,8 @@ from pydantic import Field
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Duration, Size
 
+_LEAST_RATE = 250 * 1024  # bytes/s that a resync keeps under load where DRBD chooses: c-min-rate of drbd.conf(5)
+
 
 class Drbd(Strict):
     """A DRBD 8.4 resource: a disk of each of the two nodes, mirrored over a network. See drbd.conf(5)."""
@@ -36,3 +38,7 @@ class Drbd(Strict):
     connect_int: Duration = Field(10.0, ge=1, le=120, description="time between two attempts to connect")
     ping_int: Duration = Field(10.0, ge=1, le=120, description="time between two looks at an idle peer")
     monitor: Duration = Field(5.0, description="the cluster's look at it; where it is promoted a second less")
+
+    def copying_s(self, size: int) -> float:
+        """How long (s) a resync of ``size`` bytes takes at most."""
+        return size / (self.resync_rate or _LEAST_RATE)
