@@ -66,6 +66,19 @@ Feature: The cluster software is stopped and started
     And "web" stays on the active node for 1 second
     And nobody is fenced
 
+  # Found by chaos. With admin_epoch 0 the empty configuration, to which a DC adds a few things, was the newer one.
+  Scenario: A node without a configuration is DC before the other one is back
+    Given the topology "web-iscsi" is up and "web" is answering
+    When the cluster software of the standby is stopped and loses its configuration
+    And the power of the active node is cut
+    And corosync is started again on the standby
+    And pacemaker is started again on the standby
+    # its dc-deadtime is the default now, 20 s
+    And 30 seconds pass
+    And all faults are healed
+    Then "web" answers within 60 seconds
+    And all nodes have the same configuration
+
   @quorum
   Scenario: At random near the quorum point
     Given the topology "web-iscsi-3" is up and "webservice" is answering, with

@@ -41,7 +41,7 @@ def document(root: Element, cib: Cib, fates: Fates) -> str:
             merged[one.tag] = one
     _number(merged)
     whole = ET.Element("cib", {"crm_feature_set": _FEATURES, "validate-with": _schema(cib, fates), "epoch": "1",
-                               "num_updates": "0", "admin_epoch": "0", "have-quorum": "0"})
+                               "num_updates": "0", "admin_epoch": "1", "have-quorum": "0"})
     configuration = ET.SubElement(whole, "configuration")
     for one in merged.values():
         configuration.append(_as_xml(one, cib))
