@@ -15,7 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from fenceline.cluster.cluster import ClusterOptions
+from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.clock import SECOND
 from fenceline.core.progress import Progress
 from fenceline.machines.uml.kernel import CHOICE
@@ -31,6 +31,18 @@ PARTS = (
     ("the address is added", "address", {"present": True}),
     ("nginx answers", "reply", {"ok": True}),
 )
+
+
+def relocate(cluster: Cluster, node: str) -> None:
+    """Moves "web" to ``node``, and waits until the cluster is whole without a constraint for that.
+
+    Raises:
+        FencelineError: it does not get there.
+    """
+    cluster.stack.move("web", node)
+    cluster.services.await_answer_of("web", node)
+    cluster.stack.clear_moves("web")
+    cluster.waits.whole(cluster.boot_deadline)
 
 
 def measure() -> dict[str, float]:
@@ -52,10 +64,7 @@ def measure() -> dict[str, float]:
                           if (event.kind, event.node) == (kind, home) and data.items() <= event.data.items())
                 found[name], before = at - before, at
             found["the cluster says that it is whole"], found["bring-up, in all"] = whole - before, whole - begun
-            cluster.stack.move("web", other)
-            cluster.services.await_answer_of("web", other)
-            cluster.stack.clear_moves("web")
-            cluster.waits.whole(cluster.boot_deadline)
+            relocate(cluster, other)
             pool.found_whole(cluster)
             begun = clock.now_ns()
             acquire()

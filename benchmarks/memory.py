@@ -17,6 +17,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from benchmarks.bring_up import relocate
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import FencelineError
 from fenceline.core.progress import Progress
@@ -57,10 +58,7 @@ def there_and_back(cluster: Cluster) -> None:
         FencelineError: it does not get there.
     """
     for node in reversed(cluster.topology.preferred_nodes("web")):
-        cluster.stack.move("web", node)
-        cluster.services.await_answer_of("web", node)
-        cluster.stack.clear_moves("web")
-        cluster.waits.whole(cluster.boot_deadline)
+        relocate(cluster, node)
 
 
 def measure(cluster: Cluster, balloons: list[int]) -> None:
