@@ -9,9 +9,10 @@ from fenceline.accept.cibview import Cib
 from fenceline.accept.fate import Fates
 from fenceline.core.errors import FencelineError
 from fenceline.importers.xmltree import Element
+from fenceline.stacks.pacemaker.cib import empty_cib
 
-#: The newest schema and feature set of the guest's Pacemaker, 2.1.5.
-_SCHEMA, _FEATURES = (3, 9), "3.16.1"
+#: The newest schema of the guest's Pacemaker, 2.1.5.
+_SCHEMA = (3, 9)
 _OF_A_CIB = ("crm_config", "nodes", "resources", "constraints", "tags", "acls", "fencing-topology", "rsc_defaults",
              "op_defaults", "alerts")
 _XML_NAME = re.compile(r"[A-Za-z_][\w.-]*")
@@ -40,8 +41,7 @@ def document(root: Element, cib: Cib, fates: Fates) -> str:
         else:
             merged[one.tag] = one
     _number(merged)
-    whole = ET.Element("cib", {"crm_feature_set": _FEATURES, "validate-with": _schema(cib, fates), "epoch": "1",
-                               "num_updates": "0", "admin_epoch": "1", "have-quorum": "0"})
+    whole = empty_cib(_schema(cib, fates))
     configuration = ET.SubElement(whole, "configuration")
     for one in merged.values():
         configuration.append(_as_xml(one, cib))

@@ -49,11 +49,16 @@ def resource_name(service: str, part: Resource, group: tuple[Resource, ...] = ()
     return f"{service}-{part.kind}" + (f"-{place}" if place > 1 else "")
 
 
+def empty_cib(schema: str = SCHEMA) -> ET.Element:
+    """The root of a CIB of ``schema`` that a cluster is to begin with."""
+    # with admin_epoch 0 an empty configuration is the newer one as soon as a DC has written its few things into it
+    return ET.Element("cib", {"crm_feature_set": FEATURE_SET, "validate-with": schema, "epoch": "1",
+                              "num_updates": "0", "admin_epoch": "1", "have-quorum": "0"})
+
+
 def cib_xml(topology: Topology, bmc_password: str) -> str:
     """The whole document."""
-    # with admin_epoch 0 an empty configuration is the newer one as soon as a DC has written its few things into it
-    cib = ET.Element("cib", {"crm_feature_set": FEATURE_SET, "validate-with": SCHEMA, "epoch": "1",
-                             "num_updates": "0", "admin_epoch": "1", "have-quorum": "0"})
+    cib = empty_cib()
     configuration = ET.SubElement(cib, "configuration")
     config = ET.SubElement(configuration, "crm_config")
     attributes(config, "cluster_property_set", "cib-bootstrap-options", cluster_properties(topology))
