@@ -39,7 +39,15 @@ def interruptions(scene: Scene, service: str) -> Iterator[tuple[int, str, int]]:
     topology, since = scene.cluster.topology, scene.moments.whens_ns
     settings = topology.services[service]
     unanswered, served = failed_reply(service, since), set()
+    had: dict[tuple[str | None, str], bool] = {}
     for event in scene.run.log.events():
+        part, is_news = _part(settings, event), False
+        if part is not None:
+            # a standby that has booted says what it has not, and did not have
+            is_news = not event.data.get("baseline") and (_is_there(event) or had.get((event.node, part), True))
+            had[event.node, part] = _is_there(event)
+        elif event.kind == "power.off" and event.t_ns < since:
+            had |= {held: False for held in had if held[0] == event.node}
         if event.t_ns < since:
             continue
         if unanswered(event):
@@ -48,15 +56,12 @@ def interruptions(scene: Scene, service: str) -> Iterator[tuple[int, str, int]]:
             served.add(event.data["from"])
             if len(served) > 1 and settings.active == "one" and not settings.real_servers:
                 yield event.t_ns, f"answers came from {', '.join(sorted(map(str, served)))}", event.t_ns
-        elif (event.node in topology.service_nodes and event.t_ns - event.late_ns >= since  # may it have been before?
-              and (part := _part(settings, event))):
+        elif is_news and event.node in topology.service_nodes and event.t_ns - event.late_ns >= since:  # not before?
             yield event.t_ns, f"{part} {'began' if _is_there(event) else 'ended'} on {event.node}", event.t_ns
 
 
 def _part(settings: Service, event: Event) -> str | None:
     """The part of the service that ``event`` is about, if it is one that has only one node at a time, or its daemon."""
-    if event.data.get("baseline"):
-        return None  # what was so already
     if event.kind == "mount" and settings.filesystem and event.data["mountpoint"] == settings.filesystem.mountpoint:
         return f"the mount of {settings.filesystem.mountpoint}"
     if event.kind == "address" and settings.vip and event.data["ip"] == str(settings.vip.address):

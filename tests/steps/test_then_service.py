@@ -40,6 +40,21 @@ def test_a_part_that_was_stopped_or_restarted(stage, say, node, kind, data, word
         red(then_service.not_interrupted, stage, "web", match=words)
 
 
+@pytest.mark.parametrize(("had", "off_ago", "is_interrupted"), [
+    (False, 0.5, False), (True, 5, False), (True, 0.5, True)])
+def test_a_node_that_has_booted_interrupts_only_what_it_had(stage, say, had, off_ago, is_interrupted):
+    """Seen: "the mount of /srv/www ended on rs-02", a standby that was rebooted."""
+    stage.moments.last_fault_ns = stage.clock.ago(1)
+    say("rs-02", "mount", seconds_ago=20, mountpoint="/srv/www", mounted=had, baseline=True)
+    say("rs-02", "power.off", seconds_ago=off_ago, why="reboot")
+    say("rs-02", "mount", mountpoint="/srv/www", mounted=False)
+    with answers(stage.cluster, "rs-01"):
+        if is_interrupted:
+            red(then_service.not_interrupted, stage, "web", match="the mount of /srv/www ended on rs-02")
+        else:
+            green(then_service.not_interrupted, stage, "web")
+
+
 def test_what_may_have_been_before_is_no_interruption(stage):
     """Seen: the port of a service that had just become ready, which is looked at every 100 ms."""
     stage.moments.last_fault_ns = stage.clock.ago(1)
