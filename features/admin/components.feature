@@ -55,3 +55,13 @@ Feature: One part of the cluster software, or one node
     And the process of "web" is killed
     Then "web" is restarted in place on the node that serves now within 20 seconds
     And nobody is fenced
+
+  # Found by chaos, as a false alarm: its fencing device's resource was never stopped, and "is thought to be active there".
+  @fencing
+  Scenario: A node that left in maintenance mode is fenced, as that ends before it is back
+    Given the topology "web-iscsi" is up and "web" is answering
+    When the cluster is put into maintenance mode
+    And the cluster software of the standby is stopped
+    And the cluster is taken out of maintenance mode
+    Then the standby is fenced within 20 seconds
+    And "web" was not interrupted

@@ -41,3 +41,17 @@ Feature: Quorum
     And "web" relocates to the standby within 45 seconds
     And no service ran without quorum
     And the surviving partition has quorum
+
+  # Found by chaos, as a false alarm: nobody takes back a start that is under way.
+  @quorum
+  Scenario: Quorum is lost while the service starts, and it is stopped when it has started
+    Given the topology "web-iscsi-3" is up and "webservice" is answering
+    And the start of "webservice" takes 15 seconds longer on the active node
+    And an outage of "webservice" is expected: one of three has no quorum
+    When the process of "webservice" is killed
+    And 7 seconds pass
+    And the power of the standby is cut
+    And the power of the second standby is cut
+    Then the active node loses quorum within 10 seconds
+    Then "webservice" runs nowhere within 30 seconds
+    And no service ran without quorum

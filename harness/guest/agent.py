@@ -254,8 +254,11 @@ class Agent:
         self.addresses = set(config.get("addresses", []))
         self.ports = {int(port) for port in config.get("ports", [])}
         self.tails = [LogTail(path) for path in config.get("logs", [])]
-        self.lines = {kind: (LogTail(path), re.compile(pattern))
-                      for kind, (path, pattern) in config.get("lines", {}).items()}
+        self.lines = {}  # {file: (its tail, {kind: pattern})}
+        for kind, (path, pattern) in config.get("lines", {}).items():
+            if path not in self.lines:
+                self.lines[path] = LogTail(path), {}
+            self.lines[path][1][kind] = re.compile(pattern)
         self.keys = config.get("keys") or {"disks": {}, "initiators": {}}
         self.registered = {}  # {(disk, node): (its key is registered, it may write)}
         self.mounts, self.devices, self.listening, self.quorum = {}, {}, None, None
@@ -496,9 +499,11 @@ class Agent:
                                      "line": f"[fenceline: {len(lines) - room} lines dropped]"})
 
     def look_at_lines(self):
-        for kind, (tail, pattern) in self.lines.items():
-            for found in filter(None, map(pattern.search, tail.read())):
-                self.out.put(kind, found.groupdict())
+        for tail, patterns in self.lines.values():
+            for line in tail.read():
+                for kind, pattern in patterns.items():
+                    if found := pattern.search(line):
+                        self.out.put(kind, found.groupdict())
 
     def look_at_drbd(self):
         if self.drbd is None:

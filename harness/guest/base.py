@@ -122,8 +122,9 @@ def _told_lines(topology: Topology, node: str) -> dict[str, tuple[str, str]]:
         found["rc.failed"] = (_RC_FAILED, r"(?P<command>.*): exit status (?P<status>\d+)")
     if topology.nodes[node].role == "cluster" and topology.stack.unclean_log:
         found["unclean"] = topology.stack.unclean_log
-    if node in topology.service_nodes and topology.stack.stop_log:
-        found["stop.begin"] = topology.stack.stop_log
+    if node in topology.service_nodes:
+        begins = {"start.begin": topology.stack.start_log, "stop.begin": topology.stack.stop_log}
+        found |= {kind: where for kind, where in begins.items() if where}
     return found
 
 

@@ -19,7 +19,6 @@ from fenceline.judge.faultlog import FaultRecord, fault_records, returned_ns
 from fenceline.judge.history import OFF, History
 from fenceline.judge.noticed import was_noticed
 from fenceline.model.cost import Cost
-from fenceline.model.damage import pills_lost
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
 
@@ -47,13 +46,12 @@ def outsiders(history: History) -> tuple[tuple[int, int], ...]:
 @dataclass(frozen=True, slots=True)
 class Cause:
     """One fault of the log, as a reason: from ``begin_ns`` to ``until_ns``. One that strikes again and again is a new
-    reason each time. ``together`` is what it costs only with those that were in force already."""
+    reason each time."""
 
     record: FaultRecord
     begin_ns: int
     until_ns: int
     strike: int = 0
-    together: Cost = Cost()
 
     @property
     def id(self) -> str:
@@ -68,7 +66,7 @@ class Cause:
     @property
     def cost(self) -> Cost:
         """What it takes away."""
-        return self.record.cost | self.together
+        return self.record.cost
 
     @property
     def targeted(self) -> frozenset[str]:
@@ -117,24 +115,9 @@ class Causes:
     @cached_property
     def faults(self) -> tuple[Cause, ...]:
         """Every fault, in the order in which they began; one that stops a machine again and again as one for each."""
-        found = [Cause(record, begin_ns, self._answered_ns(record), number, self._together(record))
+        found = [Cause(record, begin_ns, self._answered_ns(record), number)
                  for record in fault_records(self.history) for number, begin_ns in enumerate(self._strikes(record))]
         return tuple(sorted(found, key=lambda cause: cause.begin_ns))
-
-    def _together(self, record: FaultRecord) -> Cost:
-        """Of the disks with SBD's pills one after the other may be lost: the one that leaves too few costs it. A member
-        that leaves while the cluster may not unmount its cluster file system is fenced by the others' lock manager."""
-        topology, begin_ns = self.history.topology, record.begin.t_ns
-        locking = [name for name, service in topology.services.items()
-                   if service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints]
-        if not record.cost.pills and not (locking and record.cost.left):
-            return Cost()
-        cost = reduce(or_, (other.cost for other in fault_records(self.history)
-                            if other.begin.t_ns <= begin_ns and (other.over_ns is None or other.over_ns > begin_ns)),
-                      record.cost)
-        with_locks = frozenset(node for node in record.cost.left.intersection(topology.cluster_nodes)
-                               for name in locking if name in cost.unmanaged or (name, node) in cost.unmanaged_on)
-        return Cost(victims=with_locks) | (pills_lost(topology, cost.pills) if record.cost.pills else Cost())
 
     def _strikes(self, record: FaultRecord) -> list[int]:
         begin_ns, end_ns = record.begin.t_ns, record.over_ns or self.history.log_end_ns
@@ -229,12 +212,16 @@ class Causes:
         topology, sbd = self.history.topology, self.history.topology.fencing.sbd
         if not (sbd is not None and not sbd.luns or topology.stack.quorum.without_quorum == "suicide"):
             return []
-        causes = list(self.in_force(ns))
         away = frozenset(other for other in topology.cluster_nodes if other != node
                          and any(off_ns <= ns < back_ns for off_ns, back_ns in self.away.get(other, ())))
-        cost = reduce(or_, (cause.cost for cause in causes), Cost(lost=away))
+        cost = self.cost_at(ns) | Cost(lost=away)
         pieces = [piece for piece in together(topology, cost) if node in piece]
-        return causes if pieces and not any(has_quorum(topology, cost, piece) for piece in pieces) else []
+        is_stranded = pieces and not any(has_quorum(topology, cost, piece) for piece in pieces)
+        return list(self.in_force(ns)) if is_stranded else []
+
+    def cost_at(self, ns: int) -> Cost:
+        """What the faults that are a reason at ``ns`` take away together."""
+        return reduce(or_, (cause.cost for cause in self.in_force(ns)), Cost())
 
     def in_force(self, ns: int) -> Iterator[Cause]:
         """The faults that are a reason at ``ns``; the latest first."""

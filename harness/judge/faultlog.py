@@ -16,6 +16,7 @@ from fenceline.judge.noticed import unmissed
 from fenceline.judge.oldlogs import old_cost, once_unsaid
 from fenceline.judge.remotes import spared
 from fenceline.model.cost import Cost
+from fenceline.model.damage import pills_lost
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Service, Topology
 
@@ -46,6 +47,8 @@ class FaultRecord:
         return f"{self.name} on {', '.join(self.targets)}" if self.targets else self.name
 
 
+#: So long (ns) before the log says that a fault is healed the cluster may have been told.
+_HEALING_NS = 2 * SECOND
 #: Those of histories that are still looked at: nearly every promise asks for them.
 _KNOWN: WeakKeyDictionary[History, tuple[FaultRecord, ...]] = WeakKeyDictionary()
 
@@ -77,7 +80,39 @@ def _records(history: History) -> tuple[FaultRecord, ...]:
             "fault.unhealed": {"unhealed": str(event.data.get("reason", ""))},
         }[event.kind]
         found[record.id] = replace(record, **change)
-    return tuple(_ended(history, record) for record in found.values())
+    records = [_ended(history, record) for record in found.values()]
+    return tuple(replace(record, cost=record.cost | _last_pill(history, record, records)
+                         | _left_unmanaged(history, record, records)) for record in records)
+
+
+def _in_force(records: list[FaultRecord], ns: int) -> list[FaultRecord]:
+    return [one for one in records if one.begin.t_ns <= ns and (one.over_ns is None or one.over_ns > ns)]
+
+
+def _last_pill(history: History, record: FaultRecord, records: list[FaultRecord]) -> Cost:
+    """Of the disks with SBD's pills one after the other may be lost: the one that leaves too few costs that."""
+    if not record.cost.pills:
+        return Cost()
+    gone = record.cost.pills.union(*(one.cost.pills for one in _in_force(records, record.begin.t_ns)))
+    return pills_lost(history.topology, gone)
+
+
+def _left_unmanaged(history: History, record: FaultRecord, records: list[FaultRecord]) -> Cost:
+    """A member that leaves by ``record`` while the cluster may stop nothing on it leaves running what it has. For a
+    cluster file system the others' lock manager fences it at once; for all else the cluster does, if that is managed
+    again before the member is back ("is thought to be active there")."""
+    topology, begin_ns = history.topology, record.begin.t_ns
+    victims = set()
+    for node in record.cost.left.intersection(topology.cluster_nodes):
+        for told in _in_force(records, begin_ns):
+            kept = [topology.services[name] for name in topology.services
+                    if name in told.cost.unmanaged or (name, node) in told.cost.unmanaged_on]
+            has_locks = any(one.filesystem and one.filesystem.mountpoint in topology.cluster_mountpoints
+                            for one in kept)
+            if has_locks or (kept and told.over_ns is not None and record in _in_force(records, told.over_ns)
+                             and not _is_fenced(history, node, begin_ns, told.over_ns - _HEALING_NS)):
+                victims.add(node)
+    return Cost(victims=frozenset(victims))
 
 
 def _ended(history: History, record: FaultRecord) -> FaultRecord:

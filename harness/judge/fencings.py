@@ -80,8 +80,8 @@ def fenced_only_for_cause(history: History) -> Finding:
     Legitimate is who is lost by a fault, or named by it as one that may be fenced (``Cost``), and in a split who is not
     on a side that may go on: where the cut is alike for both, either. Who lost its power for that is legitimate until
     it is a quorate member again. So is who could not stop its cluster file system, which had frozen for another node;
-    who left with it mounted, in maintenance; and who was unclean for a fault while it was alone, until a peer has had
-    the time to fence it.
+    who left in maintenance with it mounted, or was still away when that ended; and who was unclean for a fault while it
+    was alone, until a peer has had the time to fence it.
     """
     tally = Tally("fenced only for cause")
     first_ns = history.first_fault_ns()

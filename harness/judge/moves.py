@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
-from functools import reduce
-from operator import or_
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, is_expected
+from fenceline.judge.begun import begun
 from fenceline.judge.causes import Cause, Causes, Split
 from fenceline.judge.cluster_fs import cluster_fs_losses
 from fenceline.judge.demand import bound, has_quorum, hits, needed, obstacle
@@ -81,11 +80,11 @@ def stood_still(history: History, node: str, ns: int, service: str | None = None
 
 
 def _said(history: History, one: Interruption) -> str:
-    begun = f"{one.service} was interrupted on {one.old} at {history.at(one.begin_ns)}"
+    said = f"{one.service} was interrupted on {one.old} at {history.at(one.begin_ns)}"
     if one.new is None:
-        return f"{begun}, not to be whole again in this log,"
+        return f"{said}, not to be whole again in this log,"
     how = "was there again" if one.new == one.old else f"was on {one.new}"
-    return f"{begun} and {how} from {history.at(one.end_ns)} on,"
+    return f"{said} and {how} from {history.at(one.end_ns)} on,"
 
 
 def _objection(history: History, causes: Causes, when: list[tuple[int, Impairment]], used: _Used,
@@ -130,10 +129,11 @@ def _take(history: History, used: _Used, cause: Cause | Split, one: Interruption
     """Whether ``cause`` is still good for ``one``, which uses it up."""
     left, mended = used.left.setdefault(cause.id, set()), used.mended.setdefault(cause.id, set())
     # a split is decided when the service has left a side; if it had not, one of two has to give it up when they meet
-    own = (not left or _had_by_two(history, one) or _lost_its_carrier(history, one) if isinstance(cause, Split) else
+    is_pulled = isinstance(cause, Split) and _lost_its_carrier(history, one)
+    own = (not left or _had_by_two(history, one) or is_pulled if isinstance(cause, Split) else
            cause.afflicts(one.service, one.old))
     if one.new == one.old:
-        if mended or left:
+        if mended or (left and not is_pulled):
             return False
         mended.add(one.old)
         return True
@@ -174,9 +174,9 @@ def _is_excused(history: History, causes: Causes, when: list[tuple[int, Impairme
 def _stop_begun_ns(history: History, one: Interruption) -> int:
     """When the cluster began to stop it, which may be long before that shows: a daemon that does not heed SIGTERM
     serves on until it is killed. Where nobody told, when it showed."""
-    earliest_ns = max(one.since_ns, one.begin_ns - round(history.topology.stack.action_timeout_s * SECOND))
-    return next((event.t_ns for event in history.kinds("stop.begin")
-                 if event.node == one.old and earliest_ns <= event.t_ns <= one.begin_ns), one.begin_ns)
+    own = [(one.service, part) for part in history.topology.services[one.service].group]
+    told = begun(history, "stop.begin", one.old, own, one.since_ns, one.begin_ns)
+    return one.begin_ns if told is None else min(told.t_ns, one.begin_ns)
 
 
 def _lost_quorum(history: History, causes: Causes, one: Interruption) -> bool:
@@ -193,8 +193,8 @@ def _lost_quorum(history: History, causes: Causes, one: Interruption) -> bool:
         if (event.data["quorate"] or not seen or one.old in members - {event.node}
                 or not earliest_ns <= event.t_ns <= one.begin_ns + event.late_ns):
             continue
-        cost = reduce(or_, (cause.cost for cause in causes.in_force(event.t_ns)), Cost())
-        if not has_quorum(topology, cost, seen) and all(causes.took(node, event.t_ns) for node in members - seen):
+        if not has_quorum(topology, causes.cost_at(event.t_ns), seen) and all(
+                causes.took(node, event.t_ns) for node in members - seen):
             return True
     return False
 

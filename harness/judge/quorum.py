@@ -7,15 +7,17 @@ from dataclasses import replace
 from itertools import combinations
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.begun import begun
 from fenceline.judge.demand import has_quorum
 from fenceline.judge.faultlog import fault_records
 from fenceline.judge.findings import Tally, after
-from fenceline.judge.history import QUORUM, Edge, Ended, History, Interval, action, part_key
+from fenceline.judge.history import QUORUM, Edge, Ended, History, Interval, Key, action, part_key
 from fenceline.judge.promise import promise
 from fenceline.judge.unled import unled
 from fenceline.model.cost import Cost
 from fenceline.model.damage import services_on
 from fenceline.model.event import Event
+from fenceline.model.topology import Resource
 from fenceline.model.verdict import Finding, Verdict
 
 
@@ -26,7 +28,7 @@ from fenceline.model.verdict import Finding, Verdict
 def no_service_without_quorum(history: History) -> Finding:
     """A node that is not quorate, or is so among members who can't be, or by the same vote as others, starts no part of
     a service, and has stopped those it had within ``stack.quorum.stop_within`` seconds of executing: while it is paused
-    it can't stop anything.
+    it can't stop anything. A start counts from its beginning, where the cluster software tells that.
 
     ``without_quorum``: "ignore" is not judged, "freeze" only for what is started.
     """
@@ -47,8 +49,9 @@ def no_service_without_quorum(history: History) -> Finding:
             held.setdefault(part.node, []).append(part)
     for without in lacking:
         for part in held.get(without.node, ()):
-            _judge_start(history, tally, without, part)
-            if stops:
+            if not _was_begun(history, without, part):
+                _judge_start(history, tally, without, part)
+            elif stops:
                 _judge_stop(history, tally, without, part, limit_ns)
     if not lacking:
         return tally.finding("no node was without quorum")
@@ -142,10 +145,25 @@ def _joined(lacking: list[Interval]) -> list[Interval]:
     return found
 
 
+def _was_begun(history: History, without: Interval, part: Interval) -> bool:
+    """Whether ``part`` may have been started before quorum was lost, so that its node has its time to stop it. Nobody
+    takes back a start that is under way; but each is good for one."""
+    lost_ns = without.start.latest_ns
+    if part.start.earliest_ns < lost_ns:
+        return True
+    since_ns = max((one.end.latest_ns for one in history.facts[part.key] if one.node == part.node
+                    and one.end is not None and one.start.latest_ns < part.start.latest_ns), default=history.start_ns)
+    told = begun(history, "start.begin", part.node, _parts_with(history, part.key), since_ns, part.start.latest_ns)
+    return told is not None and told.t_ns - told.late_ns < lost_ns
+
+
+def _parts_with(history: History, key: Key) -> list[tuple[str, Resource]]:
+    """(service, part of its group) of those that a node shows by ``key``."""
+    return [(name, part) for name, service in history.topology.services.items() for part in service.group
+            if part_key(part) == key]
+
+
 def _judge_start(history: History, tally: Tally, without: Interval, part: Interval) -> None:
-    # whoever may have started it before quorum was lost has its time to stop it
-    if part.start.earliest_ns < without.start.latest_ns:
-        return
     regained = False if without.end is None else after(without.end, part.start)
     if regained:
         return
@@ -158,10 +176,8 @@ def _judge_start(history: History, tally: Tally, without: Interval, part: Interv
 
 
 def _judge_stop(history: History, tally: Tally, without: Interval, part: Interval, limit_ns: int) -> None:
-    lost_ns = without.start.latest_ns
-    if part.start.earliest_ns >= lost_ns:
-        return  # it was started without: ``_judge_start`` tells
-    lost_ns = _left_alone_until(history, part, lost_ns, limit_ns)
+    # what is still starting can't be stopped
+    lost_ns = _left_alone_until(history, part, max(without.start.latest_ns, part.start.earliest_ns), limit_ns)
     due_ns = _after_executing(history, part.node, lost_ns, limit_ns)
     if due_ns is None or due_ns > history.log_end_ns:
         return
@@ -177,8 +193,7 @@ def _judge_stop(history: History, tally: Tally, without: Interval, part: Interva
 def _left_alone_until(history: History, part: Interval, lost_ns: int, limit_ns: int) -> int:
     """When (ns) its node, without quorum since ``lost_ns``, had to begin to stop ``part``: not while the cluster was
     told to leave it alone."""
-    services = {name for name, service in history.topology.services.items()
-                if part.key in map(part_key, service.group)}
+    services = {name for name, _ in _parts_with(history, part.key)}
     if part.key[0] == "primary":
         services |= services_on(history.topology, str(part.key[1]))
     for record in fault_records(history):

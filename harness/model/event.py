@@ -47,7 +47,8 @@ tick               guest     {}: the guest agent was scheduled (4 a second)
 log                guest     {file, line}
 unclean.watch      guest     {}: from here on node tells when its cluster software wants somebody fenced
 unclean            guest     {target, why}: it does, and why, as it says itself; again whenever it thinks of it anew
-stop.begin         guest     {resource}: node's cluster software begins to stop it, as it says itself
+start.begin        guest     {resource}: node's cluster software begins to start or promote it, as it says itself
+stop.begin         guest     {resource}: likewise, to stop it
 rc.failed          guest     {command, status}: of the node's ``rc_local`` this ended with another status than 0
 agent.start        guest     {}: the agent (re)started: what was known of this guest is void
 bmc.request        bmc       {action: on | off | cycle | reset | status, from: ip}

@@ -121,7 +121,8 @@ class StackModel(Strict):
     #: Where a member says whom the cluster wants to fence: (file, pattern with the groups target and why). None where
     #: no file does.
     unclean_log: ClassVar[tuple[str, str] | None] = None
-    #: Likewise where a node says that it begins to stop a resource, with the group resource.
+    #: Likewise where a node says that it begins to start a resource, and to stop one, with the group resource.
+    start_log: ClassVar[tuple[str, str] | None] = None
     stop_log: ClassVar[tuple[str, str] | None] = None
 
     @property
@@ -200,6 +201,10 @@ class StackModel(Strict):
     def moved_with(self, topology: Layout, service: str) -> tuple[str, ...]:
         """What moves together with ``service``, beyond what the services say themselves."""
         return ()
+
+    def resource_of(self, topology: Layout, service: str, part: Any) -> str | None:
+        """What ``start_log`` and ``stop_log`` call the ``part`` of ``service``'s group; None: it is not known."""
+        return None
 
     def forgives(self, topology: Layout, service: str) -> bool:
         """Whether a node on which ``service`` failed may have it again without anybody's help."""

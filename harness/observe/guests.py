@@ -14,14 +14,15 @@ from fenceline.observe.loop import ObserverLoop
 
 #: Bounds on how much earlier than its line's arrival a thing happened, ns: pushed; polled each 100 or 250 ms.
 LATE_NS = (dict.fromkeys(("listen", "scsi.key"), 120_000_000)
-           | dict.fromkeys(("log", "unclean", "stop.begin", "rc.failed", "drbd.oos"), 270_000_000))
+           | dict.fromkeys(("log", "unclean", "start.begin", "stop.begin", "rc.failed", "drbd.oos"), 270_000_000))
 PUSHED_LATE_NS = 20_000_000
 _SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did not run, and tells late
 _LONGEST = 64 * 1024  # bytes of a line
 _KEYS = {
     "agent.start": (), "tick": (), "mount": ("source", "mountpoint", "fstype", "mounted"),
     "address": ("ip", "device", "present"), "listen": ("port", "present"), "quorum": ("quorate", "members"),
-    "log": ("file", "line"), "unclean.watch": (), "unclean": ("target", "why"), "stop.begin": ("resource",),
+    "log": ("file", "line"), "unclean.watch": (), "unclean": ("target", "why"),
+    "start.begin": ("resource",), "stop.begin": ("resource",),
     "rc.failed": ("command", "status"), "drbd.role": ("resource", "role"),
     "drbd.connection": ("resource", "connection", "peer_role"),
     "drbd.disk": ("resource", "disk", "peer_disk", "replication"), "drbd.oos": ("resource", "kib"),

@@ -362,3 +362,13 @@ def test_who_leaves_in_maintenance_with_a_cluster_file_system_mounted_is_fenced(
     log = Log(about).ready(1).fault(5, "maintenance", healed=healed, cost=cost)
     log.fault(10, "reboot", node, id=2, cost=Cost(left=frozenset({node})))
     assert shot(log, 12, node).end(60).finding(CAUSE).verdict is verdict
+
+
+@pytest.mark.parametrize(("since", "until", "back", "fenced", "verdict"), [
+    (5, 20, 28, 21, PASS), (5, 20, 28, 19.9, PASS), (5, 20, 28, 12, FAIL), (5, 20, 15, 21, FAIL),
+    (12, 20, 28, 21, FAIL), (5, None, 28, 21, FAIL)])
+def test_who_left_in_maintenance_is_fenced_where_that_ends_before_it_is_back(since, until, back, fenced, verdict):
+    """Seen: "node2 will be fenced: fence-node1 is thought to be active there"."""
+    log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Cost(unmanaged=frozenset({"web"})))
+    log.fault(10, "software-stop", B, id=2, healed=back, cost=Cost(left=frozenset({B})))
+    assert shot(log, fenced, B).end(60).finding(CAUSE).verdict is verdict

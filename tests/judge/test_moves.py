@@ -98,10 +98,10 @@ def alone(cost: Cost, *seen: str, **quorum: Any) -> Log:
 LOSSY = Cost(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
 
 
-def stopped_slowly(begun: float, node: str = A) -> Log:
+def stopped_slowly(begun: float, node: str = A, resource: str = "web-daemon") -> Log:
     """rs-01 is unfit from 10 to 20 s; ``node`` begins a stop at ``begun``, and ``web`` shows that at 50 s."""
     log = base().fault(10, "interface-down", A, healed=20, cost=Cost(unfit=frozenset({A})))
-    return mended(log.add(begun, "guest", node, "stop.begin", 0.27, resource="web-daemon"), 50, A)
+    return mended(log.add(begun, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
 
 
 def judged(log: Log, end: float = 120):
@@ -189,6 +189,8 @@ def judged(log: Log, end: float = 120):
     ("a stop that was begun under a fault takes long", lambda: stopped_slowly(12), PASS),
     ("a stop that was begun long after it", lambda: stopped_slowly(45), FAIL),
     ("a stop that another node had begun", lambda: stopped_slowly(12, B), FAIL),
+    ("the stop of another service", lambda: stopped_slowly(12, resource="app-daemon"), FAIL),
+    ("the stop of a fencing device", lambda: stopped_slowly(12, resource="fence-rs-02"), FAIL),
     ("a split that may cost either", lambda: mended(base().fault(10, "network-cut", B, cost=Cost(unheard=frozenset(
         {("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)), 12, A), PASS),
     ("a split that moved it", split, PASS),
@@ -284,8 +286,9 @@ def test_a_real_server_that_is_lost_is_no_reason_to_move_while_another_one_is_le
     assert finding.verdict is verdict, finding.reason
 
 
+@pytest.mark.parametrize("again", [False, True])
 @pytest.mark.parametrize(("pulled", "verdict"), [(("lb1", "lb2"), PASS), (("lb1",), FAIL)])
-def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, verdict):
+def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, verdict, again):
     """Seen: FAIL, as the split had moved it once already."""
     log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
     apart = Cost(unheard=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
@@ -295,6 +298,8 @@ def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, ver
         log.add(10 + 2 * number, "fault", node, "link.down", network="heartbeat")
     for t, node, present in ((5, "lb1", True), (10.3, "lb1", False), (10.5, "lb2", True), (12.3, "lb2", False)):
         log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
+    if again:
+        log.add(23, "guest", "lb2", "address", ip="192.168.70.200", present=True)
     finding = judged(log)
     assert finding.verdict is verdict, finding.reason
 

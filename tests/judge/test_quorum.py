@@ -17,6 +17,11 @@ def base(**quorum) -> Log:
     return Log(topology(3, **quorum)).baseline()
 
 
+def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Log:
+    """rs-02 has no quorum from 10 s on; ``node`` says at ``t`` that it begins to start ``resource``."""
+    return log.add(t, "guest", node, "start.begin", 0.27, resource=resource).quorum(10, B, False, B)
+
+
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("always quorate", lambda log: log, PASS),
     ("lost, and stopped in time", lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False)
@@ -58,6 +63,15 @@ def base(**quorum) -> Log:
         .listen(14, B, False), PASS),
     ("started after it, by a little", lambda log: log.quorum(10, B, False, B, late=2).vip(10.2, B, late=.1)
         .vip(14, B, False), FAIL),
+    ("a start that was under way", lambda log: starting(log, 10.15).vip(10.05, B).vip(10.2, B, False), PASS),
+    ("one that took long", lambda log: starting(log, 9).vip(29, B).vip(33, B, False), PASS),
+    ("one that is not taken back", lambda log: starting(log, 9).vip(11, B), FAIL),
+    ("one that was begun without", lambda log: starting(log, 10.5).vip(11, B).vip(12, B, False), FAIL),
+    ("that of another part", lambda log: starting(log, 9, "web-filesystem").vip(11, B).vip(12, B, False), FAIL),
+    ("that of another node", lambda log: starting(log, 9, node=C).vip(11, B).vip(12, B, False), FAIL),
+    ("one that was under way, and one more", lambda log: starting(log, 9).vip(11, B).vip(12, B, False).vip(13, B)
+        .vip(14, B, False), FAIL),
+    ("one that has timed out long since", lambda log: starting(log, 2).vip(50, B).vip(51, B, False), FAIL),
     ("due 20 s after the latest moment of the loss", lambda log: log.quorum(10, A, False, A, late=5)
         .listen(29, A, False).vip(29, A, False).mount(29, A, False), PASS),
     ("gone when it was lost", lambda log: log.mount(9, A, False).vip(9, A, False).listen(9.5, A, False)

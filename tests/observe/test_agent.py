@@ -173,14 +173,17 @@ def test_whom_pacemaker_wants_to_fence_is_told(tmp_path, pipe):
         {"kind": "unclean", "data": {"target": "far", "why": "connection is unrecoverable"}}]
 
 
-def test_that_pacemaker_begins_a_stop_is_told(tmp_path, pipe):
+def test_that_pacemaker_begins_a_start_or_a_stop_is_told(tmp_path, pipe):
     path = tmp_path / "pacemaker.log"
     path.write_text("")
-    whole = agent.Agent({"lines": {"stop.begin": [str(path), Pacemaker.stop_log[1]]}}, pipe[1])
+    whole = agent.Agent({"lines": {"stop.begin": [str(path), Pacemaker.stop_log[1]],
+                                   "start.begin": [str(path), Pacemaker.start_log[1]]}}, pipe[1])
     head = "Jan 15 08:02:02.348 host-01 pacemaker-execd     [163] (log_execute) \tinfo: executing - rsc:web-resource"
-    path.write_text(f"{head} action:start call_id:31\n{head} action:stop call_id:41\n")
+    path.write_text(f"{head} action:start call_id:31\n{head} action:monitor call_id:32\n"
+                    f"{head} action:stop call_id:41\n")
     whole.look_at_lines()
     assert [json.loads(line) for line in whole.out._lines] == [
+        {"kind": "start.begin", "data": {"resource": "web-resource"}},
         {"kind": "stop.begin", "data": {"resource": "web-resource"}}]
 
 

@@ -9,12 +9,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 from pydantic import Field
 
 from fenceline.model.declared import Words
+from fenceline.model.machines import is_machine
 from fenceline.model.stack import STACKS, Quorum, StackModel
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Duration
 
 if TYPE_CHECKING:
-    from fenceline.model.topology import Topology
+    from fenceline.model.topology import Resource, Topology
 
 
 class Dlm(Strict):
@@ -73,6 +74,8 @@ class Pacemaker(StackModel):
         "/var/log/pacemaker/pacemaker.log",
         r"(?:Cluster|Remote) node (?P<target>\S+) (?:will be fenced|is unclean): (?P<why>.+)")
     #: As the executor says it (log_execute in daemons/execd/execd_commands.c).
+    start_log: ClassVar[tuple[str, str]] = (
+        unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:(?:start|promote) ")
     stop_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:stop ")
 
     kind: Literal["pacemaker"] = "pacemaker"
@@ -127,6 +130,15 @@ class Pacemaker(StackModel):
     @property
     def runs_own_configuration(self) -> bool:
         return self.config is not None
+
+    def resource_of(self, topology: Topology, service: str, part: Resource) -> str | None:
+        from fenceline.stacks.pacemaker.cib import resource_name
+        settings = topology.services[service]
+        if self.runs_own_configuration:
+            return None
+        # a machine has its address itself
+        return resource_name(service, settings.daemon if is_machine(settings) and part.kind == "vip" else part,
+                             settings.group)
 
     def forgives(self, topology: Topology, service: str) -> bool:
         settings = topology.services[service]
