@@ -5,10 +5,11 @@ What DRBD itself tells (its event stream in the guest) confirms each, not the co
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from fenceline.core.errors import FaultError
+from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault, observed
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim, Once, inside
@@ -247,6 +248,10 @@ class DrbdDiskFailure(_OneReplica):
         if wait_running(cluster, self.node):
             self._run(cluster, f"echo 0 > {_FAULTS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
                                f"Diskless/*) drbdadm attach {self.resource};; esac")
+            if self.node not in holders(cluster, self.resource):
+                # it could not be started there, and a cluster does not try that again unless it is told to
+                with contextlib.suppress(FencelineError):
+                    cluster.stack.cleanup()
 
 
 @fault

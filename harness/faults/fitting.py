@@ -2,7 +2,7 @@
 fault needs. Known from the topology alone, before anything is done or written into a log.
 
 A fault class says as ``needs`` whatever must be there: words of ``fenceline.stacks.offers``, in which {name} stands for
-its parameter, and words of ``fenceline.faults.requirements``.
+its parameter, and words of ``fenceline.faults.requirements``. What no such word says, its ``misfit(topology)`` may.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def misfit(fault: Any, topology: Topology) -> str | None:
         for daemon in named.get(DAEMON, ()):
             if node not in runs_on(topology, daemon):
                 return f"{daemon} does not run on {node}; it does on {', '.join(runs_on(topology, daemon))}"
-    why = lacking(topology, needs_of(fault))
+    why = lacking(topology, needs_of(fault)) or (fault.misfit(topology) if hasattr(fault, "misfit") else None)
     return f"the fault {fault.name} can't be injected: {why}" if why else None
 
 

@@ -45,6 +45,14 @@ class _LostLinks(BridgeRule, OnCluster):
             return Cost()
         return damage.links_lost(topology, frozenset((network, *link) for network in self.networks for link in links))
 
+    def misfit(self, topology: Topology) -> str | None:
+        """Why the cluster can't have this shape; None if it can."""
+        try:
+            self.links(topology)
+        except FaultError as error:
+            return error.message
+        return None
+
     def links(self, topology: Topology) -> shapes.Links:
         """Who is not heard by whom."""
         raise NotImplementedError
@@ -283,7 +291,7 @@ class PartitionBridge(_LostLinks):
     node: Annotated[Node, ", the one in the middle of three or more"]
     networks: Networks
     name: ClassVar[str] = "partition-bridge"
-    samples: ClassVar[tuple[str, ...]] = ("node={third} networks={heartbeat-nets} ?three members",)
+    samples: ClassVar[tuple[str, ...]] = ("node={third} networks={heartbeat-nets}",)
     says: ClassVar[tuple[Says, ...]] = (Says("the <networks> splits into two halves that both hear <node>"),)
     heal_says: ClassVar[tuple[Says, ...]] = MENDED
 
@@ -298,7 +306,7 @@ class PartitionRing(_LostLinks):
 
     networks: Networks
     name: ClassVar[str] = "partition-ring"
-    samples: ClassVar[tuple[str, ...]] = ("networks={heartbeat-nets} ?four members",)
+    samples: ClassVar[tuple[str, ...]] = ("networks={heartbeat-nets}",)
     says: ClassVar[tuple[Says, ...]] = (Says("every node hears a majority of its own on the <networks>"),)
     heal_says: ClassVar[tuple[Says, ...]] = MENDED
 

@@ -109,7 +109,6 @@ def _offered(cast: Cast, need: str) -> bool:
         **{name: daemon is not None and daemon.name == name for name in DAEMON_KINDS}, "process": daemon is not None,
         "filesystem": service.filesystem is not None, "address": service.vip is not None,
         "three votes": members > 2 and quorum.without_quorum != "ignore",
-        "three members": members > 2, "four members": members > 3,
         "ping": bool(getattr(topology.stack, "pinged", ())),
     }
     return own[need] if need in own else lacking(topology, [need]) is None

@@ -87,7 +87,7 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
                   {"groups": "node1|node2", "networks": "heartbeat-a,heartbeat-b"}),
     "partition-bridge": ("web-iscsi-3", {"node": "node2", "networks": "heartbeat-a"},
                          {"node": "node1", "networks": "heartbeat-a"}),
-    "partition-ring": ("web-iscsi-3", {"networks": "heartbeat-a"}, None),
+    "partition-ring": ("web-16", {"networks": "heartbeat"}, None),
     "ping-lost": ("web-iscsi", {"pinged": "san-01"}, None),
     "pdu-dead": ("web-iscsi-levels", {"unit": "pdu-a"}, {"unit": "pdu-b"}),
     "power-off": ("web-iscsi", {"node": "rs-01"}, None),

@@ -142,6 +142,16 @@ def test_a_failed_disk(cluster):
         broken.confirm_healed(cluster)
 
 
+@pytest.mark.parametrize(("role", "cleanups"), [("Unconfigured", 1), ("Secondary", 0)])
+def test_a_cluster_that_gave_a_replica_up_is_told_that_its_disk_was_replaced(cluster, monkeypatch, role, cleanups):
+    """Seen: the disk failed while its node booted, the start failed, and the fault "could not be healed"."""
+    told = []
+    monkeypatch.setattr(cluster.stack, "cleanup", lambda: told.append("cleanup"))
+    cluster.drbd[OTHER]["role"] = role
+    fault("drbd-disk-failure").heal(cluster)
+    assert len(told) == cleanups
+
+
 @pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382.144)])
 def test_a_replica_that_is_filled_slowly_has_the_time_that_this_takes(tmp_path, rate, seconds):
     """Seen: 64M at 500k a second, and BROKEN after two minutes, as the fault "could not be healed". Left to itself,

@@ -94,3 +94,9 @@ def test_a_bridge_is_drawn_among_three_members_only(name, is_drawn):
     """Seen: a remote node was taken for the third, and what could not be injected could not be healed either."""
     repertoire = Repertoire(load_topology(name), load_profile("network"))
     assert ("partition-bridge" in repertoire.names) is is_drawn
+
+
+@pytest.mark.parametrize(("name", "parameters", "words"), [
+    ("partition-bridge", {"node": "node1"}, "a bridge needs three nodes"), ("partition-ring", {}, "four nodes")])
+def test_a_shape_that_the_members_are_too_few_for_is_refused(name, parameters, words):
+    assert words in misfit(make_fault(name, networks="heartbeat", **parameters), load_topology("web-remote"))
