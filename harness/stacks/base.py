@@ -159,15 +159,21 @@ class SessionStack(ABC):
         return frozenset(self.topology.cluster_nodes)
 
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
-        """What ``arguments`` print on ``node``, or on the first member that is online and can be reached.
+        """What ``arguments`` print on ``node``, or on a member that is online and can be reached.
 
         Raises:
             ClusterError: they failed, or there is no such member.
         """
-        name = node or next((name for name in self.state().online() if self._is_reachable(name)), None)
+        name = node or self._one_online()
         if name is None:
             raise ClusterError(f"no member is online that could run `{' '.join(arguments)}`")
         return self._bounded(name, arguments, within)
+
+    def _one_online(self) -> str | None:
+        """The member that told the state, if it is online: another one may only seem so, as it was before its reset."""
+        state = self.state()
+        online = [name for name in state.online() if self._is_reachable(name)]
+        return state.seen_by if state.seen_by in online else next(iter(online), None)
 
     def _bounded(self, node: str, arguments: Sequence[str], within: float) -> str:
         """What ``arguments`` print on ``node``; the guest itself ends them after ``within`` s, more where machines are

@@ -135,6 +135,13 @@ def test_commands(stack, sessions):
         "crm_attribute --node rs-01 --name standby --update off", "crm_resource --cleanup"]
 
 
+def test_a_command_goes_to_a_member_whose_pacemaker_runs(stack, sessions):
+    """Seen: "gave 102" on a node that had been reset, and that its peer still had online."""
+    sessions["rs-01"].answer = lambda command: (102, "Not connected")
+    stack.cleanup()
+    assert "--cleanup" in sessions["rs-02"].commands[-1]
+
+
 def test_a_command_that_fails_is_an_error(stack, sessions):
     sessions["rs-01"].answer = lambda command: HEALTHY if "crm_mon" in command else (105, "no such object")
     with pytest.raises(ClusterError, match="gave 105"):
