@@ -142,3 +142,14 @@ Feature: A file system that all nodes mount
     Then the cluster is whole again within 60 seconds
     And 20 more records are acknowledged by "farm" within 60 seconds
     And every node reads the same of "farm"
+
+  # Found by chaos, as a false alarm: of the record that did not fit any more our ledger left the beginning.
+  @storage
+  Scenario: No record is lost when the cluster file system was full for a while
+    Given the topology "gfs2-iscsi" is up and "farm" is answering
+    When 300 records have been acknowledged by "farm" within 60 seconds
+    And the service disk of node gfs-02 is full
+    And 25 seconds pass
+    And all faults are healed
+    Then 20 more records are acknowledged by "farm" within 30 seconds
+    And no acknowledged record of "farm" is lost

@@ -58,7 +58,10 @@ class Ledger:
                 self._put_aside(line)
                 fcntl.flock(self._fd, fcntl.LOCK_EX)
             try:
-                if os.write(self._fd, line) != len(line):
+                written = os.write(self._fd, line)
+                if written != len(line):
+                    if written:  # the disk is full; the next record must not be the rest of this line
+                        os.ftruncate(self._fd, os.lseek(self._fd, 0, os.SEEK_CUR) - written)
                     raise OSError("a part of the record was written")
             finally:
                 if self._shared:

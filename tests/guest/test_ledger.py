@@ -51,6 +51,17 @@ def test_a_disk_that_refuses_is_no_acknowledgement(tmp_path):
     assert answer(ledger, b"POST", b"/append", b"7")[0] == 500
 
 
+def test_nothing_is_left_of_a_record_that_did_not_fit(tmp_path, monkeypatch):
+    """Seen on a full disk: "a line that nobody wrote: '3136 gfs'"."""
+    ledger, write = Ledger(str(tmp_path / "ledger.txt"), True), os.write
+    assert answer(ledger, b"POST", b"/append", b"7")[0] == 200
+    with monkeypatch.context() as full:
+        full.setattr(os, "write", lambda fd, data: write(fd, data[:3] if fd == ledger._fd else data))
+        assert answer(ledger, b"POST", b"/append", b"8")[0] == 500
+    assert answer(ledger, b"POST", b"/append", b"9")[0] == 200
+    assert parse_records(ledger.read().decode()) == [[7, socket.gethostname(), 1], [9, socket.gethostname(), 3]]
+
+
 def test_a_shared_ledger_puts_each_record_aside_first_and_clears_up(tmp_path, monkeypatch):
     """The file of its own is what needs the cluster's lock manager; what a dead node left of them goes at the start."""
     left = tmp_path / f"ledger.txt.{socket.gethostname()}.9"
