@@ -28,7 +28,11 @@ def problems_of(cluster: Site) -> list[str]:
     if found:
         return found
     try:
-        found += state_problems(cluster, cluster.state())
+        state = cluster.state()
+        found += state_problems(cluster, state)
+        # one that has just woken up knows nothing yet of the fencing that another one has ordered
+        for node in sorted(_who_wanted_to_fence(cluster) - {state.seen_by}):
+            found = found or state_problems(cluster, cluster.state(node))
     except FencelineError as error:
         return [error.message]
     found += [problem for kind in kinds_in(cluster.topology) for problem in kind.unwell(cluster)]
@@ -37,6 +41,10 @@ def problems_of(cluster: Site) -> list[str]:
               for name, service in cluster.topology.services.items()
               if serves_clients(service) and not cluster.services.is_answering(name)]
     return found
+
+
+def _who_wanted_to_fence(cluster: Site) -> set[str]:
+    return {event.node for event in cluster.log.events() if event.kind == "unclean"}
 
 
 def is_quorate_and_complete(cluster: Site, node: str) -> bool:

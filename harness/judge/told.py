@@ -30,6 +30,8 @@ def told_problems(topology: Topology, told: Mapping[str, Any]) -> list[str]:
     found += [f"{one['name']} is {one['role']}{' (failed)' if one['failed'] else ''}" for one in resources
               if (not one["active"] or one["failed"]) and one["name"] not in down]
     found += [f"{one['name']} is active on {len(one['nodes'])} nodes" for one in resources if len(one["nodes"]) > 1]
+    found += [f"the fencing of {one['target']} is pending" for one in told.get("fencing", ())
+              if one["status"] == "pending"]
     return found + [f"{FAILED_ACTION}{failure}" for failure in told["failures"]]
 
 

@@ -15,9 +15,9 @@ from fenceline.model.verdict import Finding, Verdict
 @promise("whole again", order=250, healed=True,
          breaks="the faults were healed and the cluster did not become whole within `boot_time`, `boot_deadline` "
                 "and `form_deadline` together: a member missing, a resource that does not run or is not managed, "
-                "maintenance mode, a failed action, replicas that differ, a configuration that is not the same on all "
-                "nodes; or it was whole, and lost a node after that; UNKNOWN where a fault could not be healed, or a "
-                "member was still shut out of its disks")
+                "maintenance mode, a failed action, a pending fencing, replicas that differ, a configuration that is "
+                "not the same on all nodes; or it was whole, and lost a node after that; UNKNOWN where a fault could "
+                "not be healed, or a member was still shut out of its disks")
 def whole_again(history: History) -> Finding:
     """At the end of a scenario, its faults healed, the cluster became whole within its time: all members, all
     resources, no failed action, replicas equal, the configuration the same on all nodes.

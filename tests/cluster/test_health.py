@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from fenceline.cluster.health import problems_of
@@ -95,10 +97,22 @@ def test_a_service_that_does_not_answer(cluster):
     ({"resources": (resource(managed=False),)}, ["web-vip is not managed"]),
     ({"maintenance": True, "resources": (resource(managed=False),)}, ["the cluster is in maintenance mode"]),
     ({"failures": ("web-vip_start_0 on rs-02: error",)}, ["failed action: web-vip_start_0 on rs-02: error"]),
+    ({"fencing": ({"target": "rs-01", "status": "pending"},)}, ["the fencing of rs-01 is pending"]),
+    ({"fencing": ({"target": "rs-01", "status": "success"}, {"target": "rs-01", "status": "failed"})}, []),
 ])
 def test_what_the_cluster_itself_says(cluster, changes, wanted):
     cluster.stack.changes = changes
     assert problems_of(cluster) == wanted
+
+
+def test_who_wanted_to_fence_is_asked_too(cluster, monkeypatch):
+    """Seen: a node that had hung said that all was well, and was fenced half a second later, in the next episode."""
+    well = cluster.stack.state()
+    other = replace(well, seen_by="rs-02", members=(member(unclean=True), member(name="rs-02")))
+    monkeypatch.setattr(cluster.stack, "state", lambda node=None: other if node == "rs-02" else well)
+    assert problems_of(cluster) == []
+    cluster.log.record("guest", "rs-02", "unclean", {"target": "rs-01", "why": "peer is no longer part of the cluster"})
+    assert problems_of(cluster) == ["rs-01 is unclean"]
 
 
 def test_what_a_configuration_of_its_own_leaves_alone_is_not_waited_for(cluster, monkeypatch):
