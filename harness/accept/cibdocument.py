@@ -9,7 +9,7 @@ from fenceline.accept.cibview import Cib
 from fenceline.accept.fate import Fates
 from fenceline.core.errors import FencelineError
 from fenceline.importers.xmltree import Element
-from fenceline.stacks.pacemaker.cib import empty_cib
+from fenceline.model.pacemakerwords import cib_head
 
 #: The newest schema of the guest's Pacemaker, 2.1.5.
 _SCHEMA = (3, 9)
@@ -41,7 +41,7 @@ def document(root: Element, cib: Cib, fates: Fates) -> str:
         else:
             merged[one.tag] = one
     _number(merged)
-    whole = empty_cib(_schema(cib, fates))
+    whole = ET.Element("cib", cib_head(_schema(cib, fates)))
     configuration = ET.SubElement(whole, "configuration")
     for one in merged.values():
         configuration.append(_as_xml(one, cib))

@@ -60,3 +60,11 @@ def misspelt(path: str, words: Iterable[str]) -> Iterator[str]:
         name = word.replace("_", "-")
         if name != word and name in META | PROPERTIES | SAID_BY.keys():
             yield f"{path}.{word}: Pacemaker has {name}, and would take no notice of this"
+
+
+def cib_head(schema: str) -> dict[str, str]:
+    """The attributes of a CIB of ``schema`` that a cluster begins with, ours or one that was adopted."""
+    return {"crm_feature_set": "3.16.1",  # Pacemaker 2.1.5; a newer one is refused in a loop of restarts
+            "validate-with": schema, "epoch": "1", "num_updates": "0",
+            "admin_epoch": "1",  # with 0 an empty configuration is the newer one as soon as a DC has written into it
+            "have-quorum": "0"}

@@ -13,6 +13,7 @@ from fenceline.model.addressing import service_subnet
 from fenceline.model.declared import AgentPart
 from fenceline.model.machines import is_machine
 from fenceline.model.managed import Promotable
+from fenceline.model.pacemakerwords import cib_head
 from fenceline.model.stack import StackModel
 from fenceline.model.storage import StorageKind, kinds_in
 from fenceline.model.topology import Daemon, Filesystem, NfsExport, Resource, Service, Topology, Vip
@@ -35,7 +36,6 @@ from fenceline.stacks.pacemaker.placement import before_migration, bonds, on_fai
 from fenceline.stacks.pacemaker.remote import add_connections
 from fenceline.storage.mounting import mount_of
 
-FEATURE_SET = "3.16.1"  # Pacemaker 2.1.5; a newer one is refused in a loop of restarts
 SCHEMA = "pacemaker-3.9"
 PREPARE_TIMEOUT = 120.0  # s that the making of a daemon's files on a new disk may take, once in its life
 _PREFERENCE = 100  # points between one node of an ordered domain and the next
@@ -49,16 +49,9 @@ def resource_name(service: str, part: Resource, group: tuple[Resource, ...] = ()
     return f"{service}-{part.kind}" + (f"-{place}" if place > 1 else "")
 
 
-def empty_cib(schema: str = SCHEMA) -> ET.Element:
-    """The root of a CIB of ``schema`` that a cluster is to begin with."""
-    # with admin_epoch 0 an empty configuration is the newer one as soon as a DC has written its few things into it
-    return ET.Element("cib", {"crm_feature_set": FEATURE_SET, "validate-with": schema, "epoch": "1",
-                              "num_updates": "0", "admin_epoch": "1", "have-quorum": "0"})
-
-
 def cib_xml(topology: Topology, bmc_password: str) -> str:
     """The whole document."""
-    cib = empty_cib()
+    cib = ET.Element("cib", cib_head(SCHEMA))
     configuration = ET.SubElement(cib, "configuration")
     config = ET.SubElement(configuration, "crm_config")
     attributes(config, "cluster_property_set", "cib-bootstrap-options", cluster_properties(topology))
