@@ -242,7 +242,7 @@ class Causes:
                          *(ns for spans in self.away.values() for span in spans for ns in span)})
         for begin_ns, end_ns in zip(stamps, [*stamps[1:], self.history.log_end_ns], strict=True):
             active = [cause for cause in self.faults if cause.begin_ns <= begin_ns
-                      and (cause.record.over_ns is None or cause.record.over_ns > begin_ns)]
+                      and cause.record.is_in_force(begin_ns)]
             cuts_now = [cause for cause in active if cause.cost.unheard]
             if not cuts_now:
                 continue

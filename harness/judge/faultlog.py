@@ -46,6 +46,10 @@ class FaultRecord:
         """The fault in words: "hang on rs-01"."""
         return f"{self.name} on {', '.join(self.targets)}" if self.targets else self.name
 
+    def is_in_force(self, ns: int) -> bool:
+        """Whether it had begun at ``ns``, and was not over."""
+        return self.begin.t_ns <= ns and (self.over_ns is None or self.over_ns > ns)
+
 
 #: So long (ns) before the log says that a fault is healed the cluster may have been told.
 _HEALING_NS = 2 * SECOND
@@ -85,15 +89,11 @@ def _records(history: History) -> tuple[FaultRecord, ...]:
                          | _left_unmanaged(history, record, records)) for record in records)
 
 
-def _in_force(records: list[FaultRecord], ns: int) -> list[FaultRecord]:
-    return [one for one in records if one.begin.t_ns <= ns and (one.over_ns is None or one.over_ns > ns)]
-
-
 def _last_pill(history: History, record: FaultRecord, records: list[FaultRecord]) -> Cost:
     """Of the disks with SBD's pills one after the other may be lost: the one that leaves too few costs that."""
     if not record.cost.pills:
         return Cost()
-    gone = record.cost.pills.union(*(one.cost.pills for one in _in_force(records, record.begin.t_ns)))
+    gone = record.cost.pills.union(*(one.cost.pills for one in records if one.is_in_force(record.begin.t_ns)))
     return pills_lost(history.topology, gone)
 
 
@@ -104,12 +104,12 @@ def _left_unmanaged(history: History, record: FaultRecord, records: list[FaultRe
     topology, begin_ns = history.topology, record.begin.t_ns
     victims = set()
     for node in record.cost.left.intersection(topology.cluster_nodes):
-        for told in _in_force(records, begin_ns):
+        for told in (one for one in records if one.is_in_force(begin_ns)):
             kept = [topology.services[name] for name in topology.services
                     if name in told.cost.unmanaged or (name, node) in told.cost.unmanaged_on]
             has_locks = any(one.filesystem and one.filesystem.mountpoint in topology.cluster_mountpoints
                             for one in kept)
-            if has_locks or (kept and told.over_ns is not None and record in _in_force(records, told.over_ns)
+            if has_locks or (kept and told.over_ns is not None and record.is_in_force(told.over_ns)
                              and not _is_fenced(history, node, begin_ns, told.over_ns - _HEALING_NS)):
                 victims.add(node)
     return Cost(victims=frozenset(victims))

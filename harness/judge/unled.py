@@ -46,7 +46,7 @@ def _all_since(history: History, lost: Iterable[Interval], without: Interval) ->
 
 
 def _is_reached(history: History, remote: str, ns: int) -> bool:
-    return not any(record.begin.t_ns <= ns and (record.over_ns is None or record.over_ns > ns) and (
+    return not any(record.is_in_force(ns) and (
         remote in record.cost.lost | record.cost.left | record.cost.unfit
         or any(remote == other for _, other in record.cost.unreached)) for record in fault_records(history))
 
