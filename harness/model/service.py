@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, model_validator
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
-from fenceline.model.declared import AgentPart, Extra, Words
+from fenceline.model.declared import AgentPart, Every, Extra, Words
 from fenceline.model.storage import on_a_disk, storage_kinds
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Duration
@@ -70,6 +70,7 @@ class Daemon(Strict):
     grace: Duration = Field(10.0, ge=10, description="nfs-server: how long one that has just started lets only former "
                                                      "clients in; its lease time too")
     monitor: Duration = Field(2.0, description="haproxy: interval of its checks of the real servers, too")
+    every: Every = None
     extra: Extra = Extra()
 
     @model_validator(mode="before")
@@ -243,7 +244,7 @@ class Service(Strict):
     @property
     def asked_every(self) -> float | None:
         """Time (s) between two questions of its clients; None: what is usual in their protocol."""
-        return self.daemon.every if isinstance(self.daemon, AgentPart) else None
+        return self.daemon.every if self.daemon else None
 
     @property
     def is_ledger(self) -> bool:
