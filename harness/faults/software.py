@@ -8,7 +8,7 @@ import random
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import reduce
+from functools import partial, reduce
 from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 FAMILY = ("Administration, cluster software", "inside", "the software is started, the file put back")
 
 _STOPPED = 90.0  # s until the software of a node has stopped: its services stop first
+_LOOK = 2.0  # s for which one command waits for that
 #: Whether a node has joined is asked after this part of the time waited so far: for one that never does, crm_mon ten
 #: times a second was most of what the cluster did.
 _RARER = 0.05
@@ -100,6 +101,15 @@ def _runs(cluster: Site, node: str, processes: str) -> bool | None:
     return None
 
 
+def _sees_end(cluster: Site, node: str, processes: str) -> bool:
+    """Whether those of the ``processes`` that run on ``node`` now end within ``_LOOK`` seconds. To ask ten times a
+    second instead was as much work for the node as to stop."""
+    with contextlib.suppress(MachineError):
+        return cluster.session(node).run(["timeout", f"{_LOOK:g}", "pidwait", "-x", processes], within=20,
+                                         check=False).ok  # before procps 4 there is none
+    return False
+
+
 def wait_stopped(cluster: Site, nodes: Sequence[str], since_ns: int | None = None) -> None:
     """Waits until no daemon of the cluster software runs on ``nodes``, or did not at some time since ``since_ns``
     (default: now), as the node was off.
@@ -111,10 +121,14 @@ def wait_stopped(cluster: Site, nodes: Sequence[str], since_ns: int | None = Non
     serving = cluster.topology.stack.serving_daemons  # units of their own, which go on
     pattern = "|".join(process for name, process in cluster.stack.daemons.items() if name not in serving)
     since_ns = cluster.clock.now_ns() if since_ns is None else since_ns
+
+    def has_stopped(node: str) -> bool:
+        return _is_gone(cluster, node, pattern, since_ns) or (
+            _sees_end(cluster, node, pattern) and _is_gone(cluster, node, pattern, since_ns))
     for node in nodes:
         try:
-            cluster.poll(lambda node=node: _is_gone(cluster, node, pattern, since_ns),
-                         _STOPPED * cluster.driver.slowdown, f"the cluster software of {node} to stop", FaultError)
+            cluster.poll(partial(has_stopped, node), _STOPPED * cluster.driver.slowdown,
+                         f"the cluster software of {node} to stop", FaultError)
         except FaultError as error:
             if _runs(cluster, node, pattern):
                 raise OrderUndone(error.message) from error

@@ -96,6 +96,14 @@ def test_the_start_that_is_interrupted_on_a_remote_node_is_that_of_its_own_softw
         assert started.startswith("systemctl --no-block start pacemaker_remote;") and "-x pacemaker-remot " in started
 
 
+@pytest.mark.parametrize("status", [0, 124, 127], ids=["they end", "not yet", "a guest without pidwait"])
+def test_the_end_of_the_daemons_is_waited_for_on_the_node_and_then_looked_at(soft, status):
+    answers = iter([0, 0, status, 1])
+    soft.sessions[OTHER].answer = lambda command: next(answers)
+    soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
+    assert [line.partition(" -x ")[0] for line in _commands(soft, OTHER)[1:]] == ["pgrep", "timeout 2 pidwait", "pgrep"]
+
+
 def test_software_that_does_not_stop(soft):
     soft.deaf = {OTHER}
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):
