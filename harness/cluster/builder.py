@@ -148,7 +148,7 @@ class Plan:
         nics = tuple(Nic(network, self.fabric.mac(node, network), self.fabric.bridge(network),
                          self.fabric.tap(node, network)) for network in topology.networks_of(node))
         return MachineSpec(node, settings.memory, nics, path, self.folder / node, self.consoles / f"{node}.log", disks,
-                           topology.boot_time or self.driver.boot_time, self.images[node])
+                           topology.boot_time or self.driver.boot_time, self.images[node], settings.role == "storage")
 
     def _seed(self, node: str) -> Seed:
         topology, settings, kinds = self.topology, self.topology.nodes[node], kinds_in(self.topology)

@@ -41,7 +41,7 @@ class MachineSpec:
     scratch folder (disks, sockets); ``console`` the file that its console is written to; ``disks`` raw
     images that follow as third and further disks (shared disks excluded); ``boot_time`` how long (s) each power-on but
     the first takes before the guest executes; ``image`` its guest's, where that is not the one of the driver's
-    context."""
+    context; ``is_storage_host``: it serves disks, which its kernel does by itself."""
 
     name: str
     memory: int
@@ -52,6 +52,7 @@ class MachineSpec:
     disks: tuple[Path, ...] = ()
     boot_time: float = 0.0
     image: GuestImage | None = None
+    is_storage_host: bool = False
 
 
 class Session(Protocol):

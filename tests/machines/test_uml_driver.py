@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import threading
 import time
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -182,6 +183,13 @@ def test_a_machine_that_the_observers_start_is_no_faster_than_others(machine, wo
         assert nice == [-15, -15]
     finally:
         loop.stop()
+
+
+@pytest.mark.parametrize("is_storage_host", [False, True])
+def test_a_machine_keeps_to_one_cpu_but_for_a_storage_host(machine, is_storage_host):
+    machine.spec = replace(machine.spec, is_storage_host=is_storage_host)
+    machine.start()
+    assert len(os.sched_getaffinity(*machine.processes())) == (len(os.sched_getaffinity(0)) if is_storage_host else 1)
 
 
 def test_start_twice(machine):

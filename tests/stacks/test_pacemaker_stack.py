@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import subprocess
+
 import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent, CommandFailed, MachineError, Timeout, Unreadable
 from fenceline.guest.seed import Seed
 from fenceline.model.load import load_topology
-from fenceline.stacks.pacemaker.stack import PacemakerStack
+from fenceline.stacks.pacemaker.stack import LOGS, PacemakerStack
 from tests.fakes import FakeSession
 from tests.stacks.test_crm_mon import DATA
 
@@ -209,6 +211,24 @@ def test_what_a_member_gets(stack):
     other = Seed()
     stack.seed_member("rs-02", other)
     assert other.files["/etc/corosync/authkey"] == seed.files["/etc/corosync/authkey"]
+
+
+@pytest.mark.parametrize("forked", ["Forked child 139 for process pacemaker-based",
+                                    "Forked process 139 using user 101 (hacluster) and group 102 for subdaemon "
+                                    "pacemaker-based"], ids=["2.1", "3.0"])
+@pytest.mark.parametrize("then", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"])
+def test_a_new_member_s_cib_manager_goes_first_and_is_like_all_others_afterwards(web, tmp_path, forked, then):
+    seed = Seed()
+    PacemakerStack(web, {}, "secret", lambda node: True).seed_member("rs-01", seed)
+    script = seed.files["/etc/fenceline/cib-manager-first"][0].replace(LOGS[1], str(tmp_path / "log"))
+    (tmp_path / "tail").write_text(f"#!/bin/sh\nprintf '%s\\n' 'Forked child 7 for process pacemaker-execd' '{forked}' "
+                                   f"'{then}'\n")
+    (tmp_path / "renice").write_text('#!/bin/sh\necho "$*"\n')
+    for name in ("tail", "renice"):
+        (tmp_path / name).chmod(0o755)
+    done = subprocess.run(["/bin/bash", "-c", script], env={"PATH": str(tmp_path)}, capture_output=True, text=True,
+                          timeout=60)
+    assert done.stdout.splitlines() == ["-20 -p 139", "0 -p 139"]
 
 
 def test_a_quorum_device_is_asked_for_and_given():

@@ -19,6 +19,10 @@ from fenceline.machines.protocol import AgentStream, DriverContext, FileStream, 
 from fenceline.machines.resets import telling_of_resets
 from fenceline.machines.uml.kernel import is_own_wanted, kernel_for, settle
 
+#: To measure it takes a kernel up to 0.2 s, and tells how busy the host was. It is for ``udelay``, on which no device
+#: of UML depends: about what a CPU of 2.4 GHz has.
+_LOOPS_PER_JIFFY = 24_000_000
+
 
 class UmlMachine(MachineBase):
     """One UML kernel; see ``protocol.Machine``. Cables are pulled on the switch's side: UML's vector transport knows no
@@ -45,7 +49,7 @@ class UmlMachine(MachineBase):
         return [str(kernel.binary), f"mem={spec.memory // 2**20}M", *seccomp, *disks, "root=/dev/ubda", "rw",
                 "rootfstype=ext4", "quiet", "con=null", "con0=fd:0,fd:1", "ssl=null", f"ssl0=null,fd:{agent_pipe}",
                 f"umid={self.name}", f"uml_dir={spec.folder}", *cards,
-                "net.ifnames=0", "panic=0"]
+                "net.ifnames=0", "panic=0", f"lpj={_LOOPS_PER_JIFFY}"]
 
     def _start(self) -> None:
         kernel = kernel_for(self.image).binary
@@ -63,8 +67,9 @@ class UmlMachine(MachineBase):
                 words = [*self._exec, *self.command(write_end)]
                 stamp = self.context.clock.now_ns()
                 # a fencing device starts us from a thread of the observers', which goes before all others; and of a
-                # kernel and its programs one runs at a time
-                with process.ordinary_priority(), process.on_one_cpu():
+                # kernel and its programs one runs at a time. A storage host starts few, and takes whichever CPU is free
+                cpu = contextlib.nullcontext() if self.spec.is_storage_host else process.on_one_cpu()
+                with process.ordinary_priority(), cpu:
                     self._process = subprocess.Popen(
                         self.context.fabric.command(words), stdin=subprocess.DEVNULL, stdout=console,
                         stderr=subprocess.STDOUT, start_new_session=True, pass_fds=(write_end,),

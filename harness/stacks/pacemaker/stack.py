@@ -32,6 +32,20 @@ _IS_NEW = "/run/fenceline-new-member"
 #: Corosync; to ask corosync-quorumtool again and again cost more than all else that a node did meanwhile.
 _AWAIT_FIRST_QUORUM = (f"[ ! -e {_IS_NEW} ] || timeout 30 bash -c 'grep -qm1 \"is within the primary component\" "
                        f"< <(exec tail --pid=$$ -n +1 -F {LOGS[0]} 2>/dev/null)' || true")
+#: Only then too. Pacemaker starts its daemons at once, and those that find no CIB manager sleep for a second. On one
+#: CPU it always comes too late, as it has the schema to read: so it goes before all others, until it listens. The words
+#: are those of pacemakerd's start_child and of the CIB manager's main, in Pacemaker 2.1 and 3.0.
+_CIB_MANAGER_FIRST = f"""\
+: >>{LOGS[1]}  # for a file that is not there, tail looks once a second
+exec < <(exec tail --pid=$$ -n 0 -F {LOGS[1]} 2>/dev/null)
+forked='Forked (child|process) ([0-9]+) .*pacemaker-based'
+until [[ $line =~ $forked ]]; do read -r line || exit; done
+pid=${{BASH_REMATCH[2]}}
+trap 'renice 0 -p $pid' EXIT
+renice -20 -p $pid
+while read -r line && [[ $line != *'CIB manager successfully started'* ]]; do :; done
+"""
+_FIRST = "/etc/fenceline/cib-manager-first"
 
 
 class PacemakerStack(SessionStack):
@@ -76,7 +90,9 @@ class PacemakerStack(SessionStack):
         if self.topology.stack.quorum.policy == "qdevice":
             seed.late.append("systemctl start corosync-qdevice.service")
         if self.topology.stack.quorum.wait_for_all and LOGS[0] in conf:
-            seed.late.append(_AWAIT_FIRST_QUORUM)
+            seed.add(_FIRST, _CIB_MANAGER_FIRST)
+            seed.late += [f"[ ! -e {_IS_NEW} ] || timeout 60 nice -n -20 bash {_FIRST} >/dev/null &",
+                          _AWAIT_FIRST_QUORUM]
         # Pacemaker finds its disk at the first try only if the login is done: late
         seed.late.append("systemctl start pacemaker.service")
 
