@@ -70,6 +70,8 @@ AIMS: dict[str, tuple[Command, float | None]] = {
     "headline": (_scenario(_FEATURES / "heartbeat.feature", "triggers_fence"), 25),
     "site": (_scenario(_FEATURES / "production.feature"), 35),
     "sixteen": (_scenario(_FEATURES / "sixteen.feature", "loses_its_power"), 240),
+    "sixteen-split": (_scenario(_FEATURES / "sixteen.feature", "two_halves"), 300),
+    "sixteen-restart": (_scenario(_FEATURES / "sixteen.feature", "one_after"), 300),
     "thirty-two": (_thirty_two, None),
     "day": (_day, 5400),
 }
@@ -98,7 +100,7 @@ def main() -> int:
     options = parser.parse_args()
     if unknown := set(options.names) - set(AIMS):
         parser.error(f"no {', '.join(sorted(unknown))}; there are {', '.join(AIMS)}")
-    print(f"{'real s':12}{'least':>9}{'median':>9}{'most':>9}{'aim':>9}", flush=True)
+    print(f"{'real s':16}{'least':>9}{'median':>9}{'most':>9}{'aim':>9}", flush=True)
     with tempfile.TemporaryDirectory(prefix="fl-bench-") as scratch:
         base = (options.output or Path(scratch)).absolute()
         for name in options.names:
@@ -107,7 +109,7 @@ def main() -> int:
                     for seed in range(options.seed, options.seed + options.runs)]
             if None in took:
                 return 1
-            print(f"{name:12}{min(took):9.1f}{statistics.median(took):9.1f}{max(took):9.1f}{aim or '':>9}", flush=True)
+            print(f"{name:16}{min(took):9.1f}{statistics.median(took):9.1f}{max(took):9.1f}{aim or '':>9}", flush=True)
     return 0
 
 

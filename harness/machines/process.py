@@ -81,18 +81,29 @@ def keep_to_one_cpu() -> set[int]:
     choosing = os.open("/proc", os.O_RDONLY)
     try:
         fcntl.flock(choosing, fcntl.LOCK_EX)
-        kept = dict.fromkeys(sorted(ours), 0)
-        for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
-            with contextlib.suppress(OSError):  # it is gone
-                its = os.sched_getaffinity(pid)
-                if (len(its) == 1 and its <= ours and os.getpgid(pid)  # 0: a thread of the kernel's
-                        and os.sched_getaffinity(parent(pid)) != its
-                        and start_time(pid) is not None):  # of machines that ended init has a hundred zombies for 2 s
-                    kept[min(its)] += 1
+        kept = _kept_to(ours)
         os.sched_setaffinity(0, {min(kept, key=kept.__getitem__)})
     finally:
         os.close(choosing)
     return ours
+
+
+def spare_cpus(ours: set[int]) -> list[int]:
+    """Those of the CPUs ``ours`` to which nobody is kept, nor the calling thread."""
+    return [cpu for cpu, kept in _kept_to(ours).items() if not kept and cpu not in os.sched_getaffinity(0)]
+
+
+def _kept_to(ours: set[int]) -> dict[int, int]:
+    """How many keep to each of the CPUs ``ours``."""
+    kept = dict.fromkeys(sorted(ours), 0)
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(OSError):  # it is gone
+            its = os.sched_getaffinity(pid)
+            if (len(its) == 1 and its <= ours and os.getpgid(pid)  # 0: a thread of the kernel's
+                    and os.sched_getaffinity(parent(pid)) != its
+                    and start_time(pid) is not None):  # of machines that ended init has a hundred zombies for 2 s
+                kept[min(its)] += 1
+    return kept
 
 
 @contextlib.contextmanager

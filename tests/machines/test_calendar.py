@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import mmap
+import os
 import socket
 import struct
 import subprocess
@@ -14,7 +16,20 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.machines.virtual import calendar as subject
-from fenceline.machines.virtual.calendar import ACK, GET_TOD, MESSAGE, REQUEST, RUN, START, WAIT, Calendar, Runaway
+from fenceline.machines.virtual.calendar import Calendar, Runaway
+from fenceline.machines.virtual.place import (
+    ACK,
+    BUSY_UNTIL_WORD,
+    FREE_UNTIL_WORD,
+    GET,
+    GET_TOD,
+    MESSAGE,
+    NOW_WORD,
+    REQUEST,
+    RUN,
+    START,
+    WAIT,
+)
 from tests.clocks import PATIENCE
 
 FOREVER = 2**63 - 1
@@ -81,6 +96,30 @@ def begin(world, number, wishes=(), **more):
     return kernel, world.start(number, f"node-{number}")
 
 
+def with_device(world, number, wishes, kicked):
+    """A machine that has ``kicked`` called with its number in each of its turns, as a device's is."""
+    ours, its = socket.socketpair()
+
+    class Kicking(Kernel):
+        def rest(self):
+            its.sendall(b"k")
+            its.recv(1)
+
+        def run(self):
+            with ours, its, contextlib.suppress(ConnectionError):
+                super().run()
+
+    def heard():
+        ours.recv(1)
+        try:
+            kicked(number)
+        finally:
+            ours.sendall(b"a")
+    world.watch(ours, heard, number)
+    Kicking(world.path, number, wishes).start()
+    return world.start(number, f"node-{number}")
+
+
 def test_jobs_come_at_their_time_and_in_the_order_of_their_asking(world):
     seen = []
     world.at(20, lambda: seen.append(("late", world.now)))
@@ -115,26 +154,30 @@ def test_a_machine_that_works_on_is_ahead_of_the_calendar_and_is_met_there(world
 
     class Busy(Kernel):
         def rest(self):
-            world._words[subject.NOW_WORD] = world._words[machine.word + subject.BUSY_UNTIL_WORD]
+            machine.words[NOW_WORD] = machine.words[BUSY_UNTIL_WORD]
     Busy(world.path, 1, [100]).start()
     machine = world.start(1, "node-1")
-    world.at(200, lambda: (world.meet(1, lambda: seen.append(world.now)), seen.append(world.now)))
+    world.at(200, lambda: (world.meet(1, lambda: seen.append(machine.words[NOW_WORD])), seen.append(world.now)))
     assert world.step() and (world.now, machine.local) == (100, 1100)
     world.run_until(300)
     assert seen == [1100, 200]
 
 
 def test_a_job_asked_for_while_a_machine_runs_shortens_its_freedom(world):
-    begin(world, 1)
-    world._words[subject.FREE_UNTIL_WORD] = 1000
-    world.at(400, lambda: None)
-    world.at(700, lambda: None)
-    assert world._words[subject.FREE_UNTIL_WORD] == 400
+    def kicked(number):
+        seen.append(machine.words[FREE_UNTIL_WORD])
+        world.at(400, lambda: None)
+        world.at(700, lambda: None)
+        seen.append(machine.words[FREE_UNTIL_WORD])
+    seen = []
+    machine = with_device(world, 1, [100], kicked)
+    world.run_until(1000)
+    assert seen == [1000, 400]
 
 
 def test_a_machine_that_joins_late_speaks_its_own_clock_in_messages(world):
     world.run_until(500)
-    kernel, machine = begin(world, 1, first=[(subject.GET, 0), (GET_TOD, 0), (REQUEST, 30)])
+    kernel, machine = begin(world, 1, first=[(GET, 0), (GET_TOD, 0), (REQUEST, 30)])
     assert [(op, value) for op, _, value in kernel.answers] == [(ACK, 0), (ACK, 10**18 + 500), (ACK, 0)]
     assert machine.began == 500
 
@@ -142,8 +185,8 @@ def test_a_machine_that_joins_late_speaks_its_own_clock_in_messages(world):
 def test_a_wish_by_message_is_in_the_machine_s_own_time(world):
     world.run_until(500)
     _, machine = begin(world, 1)
-    world._message(machine, REQUEST, 1, 30)
-    assert world._look()[1:3] == (530, machine)
+    machine._message(REQUEST, 1, 30)
+    assert machine.wish() == 530
 
 
 def test_a_paused_machine_does_not_run_and_catches_up_when_resumed(world):
@@ -162,7 +205,7 @@ def test_a_power_cut_frees_the_place_for_the_next_boot(world):
     world.run_until(200)
     kernel, again = begin(world, 1, [300])
     world.run_until(400)
-    assert again.slot == machine.slot and kernel.ran == [300]
+    assert world.machines == {1: again} and kernel.ran == [300]
 
 
 def test_a_kernel_that_ends_by_itself_is_told(world):
@@ -221,7 +264,7 @@ def test_a_machine_that_never_calls_is_named(world):
 def test_a_message_that_no_kernel_sends_is_said(world):
     _, machine = begin(world, 1)
     with pytest.raises(subject.MachineError, match="machine node-1 sent the calendar a message .*op 77"):
-        world._message(machine, 77, 1, 0)
+        machine._message(77, 1, 0)
 
 
 def course(path, slow, wish=170):
@@ -246,3 +289,77 @@ def test_nothing_is_left_behind(tmp_path):
     world.close()
     assert not (tmp_path / "clock").exists()
     assert struct.calcsize("<IIQ") == MESSAGE.size == 16
+
+
+# side by side
+
+ONE_MORE = sorted(os.sched_getaffinity(0))[-1:]
+
+
+def test_machines_between_two_ticks_have_one_turn_each_from_its_own_time(world):
+    world.side_by_side(1000)
+    kernels = [begin(world, number, wishes)[0] for number, wishes in ((1, [1100, 3500]), (2, [1900]), (3, [2000]))]
+    assert world.step() and world.now == 1000
+    assert [(one.ran, one.free) for one in kernels] == [([1100], [2000]), ([1900], [2000]), ([], [])]
+    world.run_until(5000)
+    assert [one.ran for one in kernels] == [[1100, 3500], [1900], [2000]]
+
+
+def test_side_by_side_an_interrupt_waits_for_the_next_tick_and_for_the_end_of_a_pause(world):
+    world.side_by_side(1000)
+    (kernel, machine), told = begin(world, 1), []
+
+    def interrupt():
+        world.meet(1, lambda: told.append(machine.words[NOW_WORD]))
+    world.at(1200, interrupt)
+    world.at(2200, lambda: (interrupt(), world.pause(machine)))
+    world.at(4500, lambda: world.resume(machine))
+    world.run_until(9000)
+    assert told == [2000, 5000] and kernel.ran == [], "one that asks for no turn gets none"
+
+
+def test_machines_on_two_cpus_run_at_once(world):
+    world.side_by_side(1000, ONE_MORE)
+    both, cpus = threading.Barrier(2, timeout=PATIENCE), {}
+
+    def kicked(number):
+        both.wait()
+        cpus[number] = os.sched_getaffinity(0)
+    for number in (1, 2):
+        with_device(world, number, [100 * number], kicked)
+    world.run_until(1000)
+    assert cpus == {1: set(ONE_MORE), 2: os.sched_getaffinity(0)}
+    with world.cpus.of(1):
+        assert os.sched_getaffinity(0) == cpus[1]
+    assert os.sched_getaffinity(0) == cpus[2]
+
+
+def test_the_course_is_the_same_with_any_cpus_whoever_is_done_first(tmp_path):
+    def played(cpus, last):
+        world, done, other_is_done = Calendar(tmp_path / "clock", patience=PATIENCE), [], threading.Event()
+        world.side_by_side(1000, cpus)
+
+        def kicked(number):
+            if number == last:
+                assert other_is_done.wait(PATIENCE)
+            world.at(500, lambda began=world.now: done.append((number, began)))
+            other_is_done.set()
+        for number in (1, 2):
+            with_device(world, number, [100 * number], kicked)
+        world.run_until(2000)
+        world.close()
+        return done, world.steps, world.digest
+    alone = played([], None)
+    assert sorted(alone[0]) == [(1, 100), (2, 200)]
+    assert played(ONE_MORE, 1) == played(ONE_MORE, 2) == alone
+
+
+def test_what_goes_wrong_on_another_cpu_is_raised_here_and_no_thread_is_left(world):
+    def kicked(number):
+        raise subject.MachineError("a ring without an end")
+    world.side_by_side(1000, ONE_MORE)
+    with_device(world, 1, [100], kicked)
+    with pytest.raises(subject.MachineError, match="a ring without an end"):
+        world.run_until(1000)
+    world.close()
+    assert not [one for one in threading.enumerate() if one.name.startswith("machines-on-cpu")]

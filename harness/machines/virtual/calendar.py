@@ -1,75 +1,47 @@
 """The calendar of a world in virtual time: what is due when, and which machine may run.
 
-It speaks the time-travel protocol of User-Mode Linux (``time-travel=ext:NUMBER:SOCKET``) in its shared-memory variant:
-include/uapi/linux/um_timetravel.h of Linux 6.11 or later. Exactly one party runs at any time: a machine, from RUN until
-its WAIT, or the calendar's own jobs, which are the world's hardware. A machine that interrupts nobody runs on by itself
-until ``free_until``, the time of the next thing that is due elsewhere. All times are virtual nanoseconds since the
-world began; nothing here reads the host's clock, but to notice a machine that never gives the right to run back.
+Either machines run, each from RUN until its WAIT (see ``place``), or the calendar's own jobs, which are the world's
+hardware. A machine that interrupts nobody runs on by itself until the time of the next thing that is due elsewhere. All
+times are virtual nanoseconds since the world began; nothing here reads the host's clock, but to notice a machine that
+never gives the right to run back.
 """
 
 from __future__ import annotations
 
 import contextlib
 import heapq
-import mmap
-import os
 import select
 import socket
 import struct
+import threading
 import time
 import zlib
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from pathlib import Path
 
 from fenceline.core.chance import derived
 from fenceline.core.errors import MachineError
+from fenceline.machines.virtual.cpus import Cpus
+from fenceline.machines.virtual.place import FREE_UNTIL_WORD, MESSAGE, NEVER, NOW_WORD, START, Job, Place
 
-# enum um_timetravel_ops
-ACK, START, REQUEST, WAIT, GET, UPDATE, RUN, FREE_UNTIL, GET_TOD, BROADCAST = range(10)
-MESSAGE = struct.Struct("<IIQ")  # struct um_timetravel_msg: op, seq, time
 _STEP = struct.Struct("<QI")  # what the digest has of a step: when, and whose
-# struct um_timetravel_schedshm: the words of its head (8 bytes each), the running client's id (2 bytes), the clients
-VERSION = 2
-FREE_UNTIL_WORD, NOW_WORD, RUNNING_HALF = 1, 2, 12
-HEAD, SLOT, MAX_CLIENTS = 4096, 128, 256
-WANTS_RUN = 1 << 32  # UM_TIMETRAVEL_SCHEDSHM_FLAGS_REQ_RUN in the word of capabilities and flags
-CAN_SHARE = 1  # UM_TIMETRAVEL_SCHEDSHM_CAP_TIME_SHARE
-SLOWNESS_WORD = 8  # of a client's slot: thousandths of its price that work takes, 0: 1000 (our kernel's patch 0001)
-BUSY_UNTIL_WORD = 9  # of a client's slot: until when it may go on while it has work (our kernel's patch 0012)
-NEVER = 1 << 62  # later than anything: a machine that sleeps without a timer asks for 2**63 - 1
 _LOOK_EVERY, _LOOK_WITHIN = 1000, 0.05  # messages, and real seconds without one, after which the time is looked at
 # A machine's kernel looks each 50 ms whether a program computes, and charges what is above 0.5 s (its patch 0003).
 _COMPUTED = 0.44  # CPU seconds within one turn, after the first 50 ms of it, that may have been charged
 PATIENCE = 60.0  # CPU seconds that a machine may run without giving the right back; and ten times as many real ones
+NOBODY = 0  # the number of no machine
 
 
 class Runaway(MachineError):
     """A machine did not give the right to run back: time stands still for all. The verdict is BROKEN."""
 
 
-@dataclass(eq=False)
-class Machine:
-    """A machine's place in the calendar, from its START until its kernel ends."""
+class _Serving(threading.local):
+    """The machine whose turn this thread serves."""
 
-    number: int  # the NUMBER of its command line
-    name: str
-    connection: socket.socket
-    slot: int  # its id in the shared memory
-    began: int  # when it started: in messages (not in shared memory) a kernel counts from there
-    ended: Callable[[], None]  # called when its kernel ends by itself
-    is_waiting: bool = False
-    is_paused: bool = False
-    local: int = 0  # how far it has come: it may be ahead of the calendar
-    earliest: int = 0  # it does not run before: it was paused until then
-    is_alive: bool = True
-    runs: int = 0
-    processes: Callable[[], Iterable[int]] = tuple  # the host's: of its kernel, then those in which its programs run
-    word: int = field(init=False)  # where its slot begins, in words
-    _rest: bytes = field(default=b"", repr=False)
-
-    def __post_init__(self) -> None:
-        self.word = (HEAD + SLOT * self.slot) // 8
+    machine: Place | None = None
 
 
 class Calendar:
@@ -79,6 +51,8 @@ class Calendar:
     due on another machine, where nothing that this one sends can arrive sooner. One that has work goes on with it for
     ``stretch`` ns, whatever is due: an interrupt may find it so much later, as it does a busy CPU. What it does to its
     devices meanwhile is done when the calendar has come there; so the calendar's time never goes back.
+
+    One machine runs at a time, unless they are told to run ``side_by_side``.
 
     ``digest`` is a fingerprint of all steps: equal for two runs that took the same course; ``traffic`` one of all that
     was ``carried``. ``seed`` says which machine is first where several are due at one instant.
@@ -91,26 +65,22 @@ class Calendar:
         self.steps, self.digest, self.traffic = 0, 0, 0
         #: Called with a machine one of whose programs computed for so long that its kernel may have charged it by the
         #: host's time: from here on the course may be another one the next time.
-        self.computed: Callable[[Machine], None] = lambda machine: None
-        self.machines: dict[int, Machine] = {}  # by slot
-        self._numbered: dict[int, Machine] = {}
+        self.computed: Callable[[Place], None] = lambda machine: None
+        self.machines: dict[int, Place] = {}  # by number
+        self.is_between = True  # no machine runs just now: only then anybody may step on
+        self.cpus = Cpus()
+        self._now = 0
+        # by rank: who, and when it is to run. To ask each of them at each step was a twentieth of all time
+        self._ranked: list[Place] = []
+        self._due: list[int] = []
+        self._tick = 0
+        self._serving = _Serving()
         self._starting: dict[int, tuple[socket.socket, int]] = {}
-        self._jobs: list[tuple[int, int, Callable[[], None]]] = []
+        self._jobs: list[tuple[int, int, Job]] = []
         self._job_number = 0
-        # not ``selectors``: this is where the world's own time goes
-        self._epoll = select.epoll()
-        self._readable: dict[int, Callable[[], None]] = {}
-        size = HEAD + SLOT * MAX_CLIENTS
-        self._memfd = os.memfd_create("fenceline-calendar", os.MFD_CLOEXEC)
-        os.ftruncate(self._memfd, size)
-        self._memory = mmap.mmap(self._memfd, size)
-        struct.pack_into("<II", self._memory, 0, VERSION, size)
-        struct.pack_into("<HH", self._memory, 2 * RUNNING_HALF, 0, MAX_CLIENTS)
-        # our own slot, 0: with it machines that we interrupt put their wishes into the memory instead of a message
-        struct.pack_into("<I", self._memory, HEAD, CAN_SHARE)
-        self._words = memoryview(self._memory).cast("Q")
-        self._halves = memoryview(self._memory).cast("H")
-        self._null = os.open(os.devnull, os.O_WRONLY | os.O_CLOEXEC)  # where a kernel may log its steps
+        # by the machine's number. Not ``selectors``: this is where the world's own time goes
+        self._epolls: dict[int, select.epoll] = defaultdict(select.epoll)
+        self._readable: dict[int, tuple[Job, int]] = {}
         self._listener: socket.socket | None = None
         if path is not None:
             self.listen(path)
@@ -120,50 +90,61 @@ class Calendar:
         self.path = path
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._listener.bind(str(path))
-        self._listener.listen(MAX_CLIENTS)
+        self._listener.listen()
         self.watch(self._listener, self._accept)
+
+    def side_by_side(self, tick: int, cpus: Sequence[int] = ()) -> None:
+        """From now on interrupts wait for the next multiple of ``tick`` ns, and all machines that are due between two
+        of those have one turn together, each from its own time on: none of them can learn of another in it. So they
+        may share the host's ``cpus``, beside the caller's own; the course is the same with any, or none. Before a
+        machine starts."""
+        self._tick = tick
+        self.cpus = Cpus(cpus)
 
     @property
     def now(self) -> int:
-        """Virtual nanoseconds since the world began; while a machine runs, as far as that has come."""
-        return self._words[NOW_WORD]
+        """Virtual nanoseconds since the world began; in a machine's turn, as far as that has come."""
+        machine = self._serving.machine
+        return self._now if machine is None else machine.words[NOW_WORD]
 
-    @property
-    def is_between(self) -> bool:
-        """Whether no machine runs just now: only then anybody may step on."""
-        return not self._halves[RUNNING_HALF]
-
-    def at(self, when: int, job: Callable[[], None]) -> None:
+    def at(self, when: int, job: Job) -> None:
         """Has ``job`` done at ``when``, or now if that is past; jobs of one instant in the order of their asking."""
-        words = self._words
-        if when < words[NOW_WORD]:
-            when = words[NOW_WORD]
-        self._job_number += 1
-        heapq.heappush(self._jobs, (when, self._job_number, job))
-        if when < words[FREE_UNTIL_WORD]:
-            words[FREE_UNTIL_WORD] = when  # a running machine looks at it before it goes on
+        machine = self._serving.machine
+        if machine is None:
+            self._job_number += 1
+            heapq.heappush(self._jobs, (when if when > self._now else self._now, self._job_number, job))
+            return
+        words = machine.words
+        when = max(when, words[NOW_WORD])
+        machine.asked.append((when, job))
+        # it looks at that before it goes on
+        words[FREE_UNTIL_WORD] = min(words[FREE_UNTIL_WORD], self._on_tick(when))
 
-    def after(self, delay: int, job: Callable[[], None]) -> None:
+    def after(self, delay: int, job: Job) -> None:
         """Has ``job`` done ``delay`` ns from now."""
-        self.at(self._words[NOW_WORD] + delay, job)
+        self.at(self.now + delay, job)
 
     def carried(self, data: bytes) -> None:
         """A network or a line has brought a machine ``data``."""
         self.traffic = zlib.crc32(data, self.traffic)
 
-    def watch(self, source: socket.socket, readable: Callable[[], None]) -> None:
-        """Calls ``readable`` whenever ``source`` has something to read, while a machine runs or is waited for."""
-        self._readable[source.fileno()] = readable
-        self._epoll.register(source.fileno(), select.EPOLLIN)
+    def watch(self, source: socket.socket, readable: Job, number: int = NOBODY) -> None:
+        """Calls ``readable`` whenever ``source`` has something to read, while the machine with this number runs or is
+        waited for."""
+        self._readable[source.fileno()] = readable, number
+        self._epolls[number].register(source.fileno(), select.EPOLLIN)
 
     def unwatch(self, source: socket.socket) -> None:
-        del self._readable[source.fileno()]
-        self._epoll.unregister(source.fileno())
+        """Ends ``watch``. May be repeated."""
+        _, number = self._readable.pop(source.fileno(), (None, None))
+        if number in self._epolls:  # not after ``close``
+            self._epolls[number].unregister(source.fileno())
 
-    def serve(self, until: Callable[[], bool], who: str, work: Callable[[], float] = float) -> None:
-        """Answers whoever speaks, without time going on. Raises Runaway, naming ``who``, when that takes too long: it
-        did more ``work`` (CPU seconds) than is good, or nothing for very long. (A busy host may let it wait for a CPU,
-        or for its disk, for a minute.)"""
+    def serve(self, until: Callable[[], bool], who: str, number: int = NOBODY,
+              work: Callable[[], float] = float) -> None:
+        """Answers the machine with this number, without time going on. Raises Runaway, naming ``who``, when that takes
+        too long: it did more ``work`` (CPU seconds) than is good, or nothing for very long. (A busy host may let it
+        wait for a CPU, or for its disk, for a minute.)"""
         turns, begun = 0, 0.0
         while not until():
             turns += 1
@@ -175,15 +156,13 @@ class Calendar:
                     raise Runaway(f"{who} did not give the right to run back within {took:.0f} s of real time, "
                                   f"at {self.now / 1e9:.9f} s of virtual time; its console may tell what it does")
             # looked at again now and then: that a process ended is nothing to read
-            events = self._epoll.poll(_LOOK_WITHIN)
-            if not events:
+            if not self._hear(number):
                 begun = begun or time.monotonic() - _LOOK_WITHIN
-            self._hear_all(events)
 
     # machines
 
-    def start(self, number: int, name: str, ended: Callable[[], None] = lambda: None,
-              lives: Callable[[], bool] = lambda: True, slowness: float = 1.0) -> Machine:
+    def start(self, number: int, name: str, ended: Job = lambda: None, lives: Callable[[], bool] = lambda: True,
+              slowness: float = 1.0) -> Place:
         """Waits for the kernel with ``number`` to call, lets it run from now to its first wait, ``slowness`` times as
         slow as usual.
 
@@ -194,80 +173,79 @@ class Calendar:
         if number not in self._starting:
             raise MachineError(f"machine {name}: its kernel ended at once; its console says why")
         connection, seq = self._starting.pop(number)
-        slot = next((n for n in range(1, MAX_CLIENTS) if n not in self.machines), None)
-        if slot is None:
-            raise MachineError(f"machine {name}: a world has room for {MAX_CLIENTS - 1} running machines")
-        machine = Machine(number, name, connection, slot, self.now, ended)
-        for word in range(machine.word, machine.word + SLOT // 8):
-            self._words[word] = 0
-        self.slow(machine, slowness)
-        self.machines[slot] = self._numbered[number] = machine
-        self.machines = dict(sorted(self.machines.items(), key=lambda one: derived(self._seed, one[1].name, 8)))
+        machine = self.machines[number] = Place(number, name, connection, self._now, self.epoch, ended)
+        machine.slow(slowness)
+        self._rank()
         self.unwatch(connection)
-        self.watch(connection, lambda: self._hear(machine))
-        self._note(machine)
-        job_due, others, _, _ = self._look()
-        self._let_run(machine, job_due, others)
-        # without both descriptors the kernel takes whatever numbers lie on its stack
-        socket.send_fds(connection, [MESSAGE.pack(ACK, seq, slot)], [self._memfd, self._null])
-        self._await(machine, machine.began)
+        self.watch(connection, machine.hear, number)
+        self._note(number + 1)
+        self.is_between = False
+        try:
+            self._turn(machine, self._now, self._free_until(), partial(machine.welcome, seq))
+        finally:
+            self.is_between = True
+        self._take_over(machine)
         return machine
 
-    def pause(self, machine: Machine) -> None:
+    def pause(self, machine: Place) -> None:
         """``machine`` does not run until ``resume``."""
         machine.is_paused = True
+        self._heed(machine)
 
-    def resume(self, machine: Machine) -> None:
+    def resume(self, machine: Place) -> None:
         """``machine`` runs again, from now on: what it has missed is over."""
-        machine.is_paused, machine.earliest = False, self.now
+        machine.is_paused, machine.earliest = False, self._now
+        self._heed(machine)
 
-    def slow(self, machine: Machine, slowness: float) -> None:
-        """From now on all work of ``machine`` takes ``slowness`` times as long as it costs."""
-        self._words[machine.word + SLOWNESS_WORD] = max(1, round(slowness * 1000))
-
-    def meet(self, number: int, tell: Callable[[], None]) -> None:
+    def meet(self, number: int, tell: Job) -> None:
         """Has ``tell`` give the machine with this number a message: at its own time, where that is ahead."""
-        words, machine = self._words, self._numbered.get(number)
-        before = words[NOW_WORD]
-        if machine is not None and machine.local > before:
-            words[NOW_WORD] = machine.local
-        try:
+        machine = self.machines.get(number)
+        if machine is None:
             tell()
-        finally:
-            words[NOW_WORD] = before
+            return
+        if self._tick:  # on its own CPU
+            machine.interrupts.append(tell)
+        else:
+            machine.interrupt(self._now, tell)
+        self._heed(machine)
 
-    def drop(self, machine: Machine) -> None:
+    def drop(self, machine: Place) -> None:
         """Forgets a machine: it was powered off."""
         if not machine.is_alive:
             return
-        machine.is_alive = False
         self.unwatch(machine.connection)
-        machine.connection.close()
-        for word in range(machine.word, machine.word + SLOT // 8):
-            self._words[word] = 0
-        del self.machines[machine.slot], self._numbered[machine.number]
+        machine.close()
+        del self.machines[machine.number]
+        self._rank()
 
     # time
 
     def step(self) -> bool:
         """Does the next thing that is due; False if nothing is, nor ever will be."""
-        job_due, when, machine, others = self._look()
-        if job_due <= when:  # at one instant jobs come first
-            when, machine = job_due, None
-        if when >= NEVER:
-            return False
-        self._words[NOW_WORD] = when
-        self._note(machine)
-        if machine is None:
-            _, _, job = heapq.heappop(self._jobs)
-            self._halves[RUNNING_HALF] = 0
+        jobs, due = self._jobs, self._due
+        when = min(due) if due else NEVER
+        if jobs and jobs[0][0] <= when and jobs[0][0] < NEVER:  # at one instant jobs come first
+            self._now, _, job = heapq.heappop(jobs)
+            self._note(0)
             job()
             return True
-        machine.is_waiting = False
-        machine.runs += 1
-        self._let_run(machine, job_due, others)
-        self._send(machine, RUN, self.steps & 0xFFFFFFFF, when - machine.began)
-        self._await(machine, when)
+        if when >= NEVER:
+            return False
+        self._now = when
+        machines = []
+        for _ in range(due.count(when) if self._tick else 1):
+            rank = due.index(when)
+            due[rank] = NEVER
+            machines.append(self._ranked[rank])
+            self._note(machines[-1].number + 1)
+        free_until = self._free_until() if len(machines) == 1 else self._on_tick(when + 1)
+        self.is_between = False
+        try:
+            self.cpus.share(machines, partial(self._let_run, free_until))
+        finally:
+            self.is_between = True
+        for machine in machines:
+            self._take_over(machine)
         return True
 
     def run_until(self, when: int) -> None:
@@ -279,74 +257,103 @@ class Calendar:
 
     def close(self) -> None:
         """Ends the service; the machines' processes are their owner's to end."""
+        self.cpus.close()
         for machine in list(self.machines.values()):
             self.drop(machine)
         for connection, _ in self._starting.values():
             connection.close()
-        self._epoll.close()
+        while self._epolls:
+            self._epolls.popitem()[1].close()
         if self._listener is not None:
             self._listener.close()
             self.path.unlink(missing_ok=True)
-        self._words.release()
-        self._halves.release()
-        self._memory.close()
-        os.close(self._memfd)
-        os.close(self._null)
 
-    def _look(self) -> tuple[int, int, Machine | None, int]:
-        """When the next job is due; when the next machine is, and which one; and when the next one after that."""
-        words, due, who, others = self._words, NEVER, None, NEVER
-        for machine in self.machines.values():
-            word = machine.word
-            if machine.is_paused or not words[word] & WANTS_RUN:
-                continue
-            wish = words[word + 1]
-            if wish < machine.earliest:
-                wish = machine.earliest
-            if wish < due:
-                due, who, others = wish, machine, due
-            elif wish < others:
-                others = wish
-        return (self._jobs[0][0] if self._jobs else NEVER), due, who, others
+    def _on_tick(self, when: int) -> int:
+        return when + -when % self._tick if self._tick else when
 
-    def _note(self, machine: Machine | None) -> None:
+    def _rank(self) -> None:
+        """A machine has come, or gone."""
+        self._ranked = sorted(self.machines.values(), key=lambda machine: derived(self._seed, machine.name, 8))
+        self._due = [NEVER] * len(self._ranked)
+        for rank, machine in enumerate(self._ranked):
+            machine.rank = rank
+            self._heed(machine)
+
+    def _heed(self, machine: Place) -> None:
+        """Notes when ``machine`` is to run. It changes its mind only in its own turn, or when it is interrupted."""
+        if not machine.is_alive:
+            return
+        when = machine.wish()
+        if self._tick and when < NEVER:
+            when -= when % self._tick
+        if machine.interrupts and not machine.is_paused:
+            when = min(when, max(self._on_tick(self._now), machine.local - machine.local % self._tick))
+        self._due[machine.rank] = max(when, self._now)
+
+    def _note(self, whose: int) -> None:
         self.steps += 1
-        self.digest = zlib.crc32(_STEP.pack(self._words[NOW_WORD], machine.number + 1 if machine else 0), self.digest)
+        self.digest = zlib.crc32(_STEP.pack(self._now, whose), self.digest)
 
-    def _let_run(self, machine: Machine, job_due: int, others_due: int) -> None:
-        words = self._words
-        words[FREE_UNTIL_WORD] = min(job_due, others_due + self.lookahead)
-        words[machine.word + BUSY_UNTIL_WORD] = words[NOW_WORD] + self.stretch
-        self._halves[RUNNING_HALF] = machine.slot
+    # turns
 
-    def _await(self, machine: Machine, since: int) -> None:
-        """Until ``machine``, which was let run at ``since``, gives the right to run back."""
-        for _ in range(_LOOK_EVERY):  # nearly every turn is over at once, and there are millions of them
-            events = self._epoll.poll(_LOOK_WITHIN)
-            self._hear_all(events)
-            if not events or machine.is_waiting or not machine.is_alive:
-                break
-        if machine.is_alive and not machine.is_waiting:
-            self._await_long(machine)
-        machine.local, self._words[NOW_WORD] = self._words[NOW_WORD], since
-        self._halves[RUNNING_HALF] = 0
+    def _free_until(self) -> int:
+        """How far an idle machine may go that runs alone."""
+        return self._on_tick(min(self._jobs[0][0] if self._jobs else NEVER, min(self._due) + self.lookahead))
 
-    def _await_long(self, machine: Machine) -> None:
+    def _let_run(self, free_until: int, machines: Sequence[Place]) -> None:
+        """One after the other. Several threads do this at once: it touches nothing but what is these machines' own."""
+        for machine in machines:
+            while machine.interrupts:
+                machine.interrupt(self._now, machine.interrupts.pop(0))
+            when = max(machine.wish(), self._now)
+            if when <= self._now + self._tick:
+                self._turn(machine, when, free_until, machine.run)
+
+    def _turn(self, machine: Place, when: int, free_until: int, let_go: Job) -> None:
+        """From ``let_go``, at ``when``, until ``machine`` gives the right to run back."""
+        machine.begin_turn(when, free_until, self._now + self.stretch)
+        self._serving.machine = machine
+        try:
+            let_go()
+            for _ in range(_LOOK_EVERY):  # nearly every turn is over at once, and there are millions of them
+                if not self._hear(machine.number) or machine.is_waiting:
+                    break
+            if not machine.is_waiting:
+                self._await_long(machine)
+        finally:
+            self._serving.machine = None
+        machine.end_turn()
+
+    def _await_long(self, machine: Place) -> None:
         computing = cpu_seconds(machine.processes())
 
         def work() -> float:
             return sum(seconds - computing.get(pid, 0.0) for pid, seconds in cpu_seconds(machine.processes()).items())
-        self.serve(lambda: machine.is_waiting or not machine.is_alive, f"machine {machine.name}", work)
+        self.serve(lambda: machine.is_waiting, f"machine {machine.name}", machine.number, work)
         programs = cpu_seconds(list(computing)[1:])
-        if any(seconds - computing[pid] >= _COMPUTED for pid, seconds in programs.items()):
+        machine.has_computed = any(seconds - computing[pid] >= _COMPUTED for pid, seconds in programs.items())
+
+    def _take_over(self, machine: Place) -> None:
+        """What came of a turn is the calendar's, machine after machine by their rank, whoever was done first."""
+        if machine.asked:
+            for when, job in machine.asked:
+                self.at(when, job)
+            machine.asked.clear()
+        if machine.has_computed:
+            machine.has_computed = False
             self.computed(machine)
+        if machine.has_hung_up:
+            self.at(machine.local, machine.ended)
+            self.drop(machine)
+        self._heed(machine)
 
-    def _hear_all(self, events: list[tuple[int, int]]) -> None:
+    def _hear(self, number: int) -> bool:
+        """Takes what the machine with this number, or one of its devices, says next; whether one did at once."""
+        events = self._epolls[number].poll(_LOOK_WITHIN, 16)
         for fd, _ in events:
-            if (hear := self._readable.get(fd)) is not None:  # not forgotten by the one before it
-                hear()
-
-    # the protocol
+            if (watched := self._readable.get(fd)) is not None:  # not forgotten by the one before it
+                watched[0]()
+        return bool(events)
 
     def _accept(self) -> None:
         connection, _ = self._listener.accept()
@@ -360,51 +367,6 @@ class Calendar:
         else:  # it ended before it began, or is no kernel
             self.unwatch(connection)
             connection.close()
-
-    def _hear(self, machine: Machine) -> None:
-        try:
-            data = machine.connection.recv(4096)
-        except ConnectionError:
-            data = b""
-        if len(data) == MESSAGE.size and data[0] == WAIT and not machine._rest:  # nearly all that it ever says
-            machine.is_waiting = True
-            return
-        if not data:
-            self.at(self.now, machine.ended)
-            self.drop(machine)
-            return
-        data = machine._rest + data
-        whole = len(data) - len(data) % MESSAGE.size
-        machine._rest = data[whole:]
-        for op, seq, value in MESSAGE.iter_unpack(data[:whole]):
-            self._message(machine, op, seq, value)
-
-    def _message(self, machine: Machine, op: int, seq: int, value: int) -> None:
-        answer = 0
-        if op == ACK:
-            return
-        if op == WAIT:  # the one message that has no ACK when memory is shared
-            machine.is_waiting = True
-            return
-        if op == REQUEST:
-            self._words[machine.word + 1] = min(value + machine.began, NEVER)
-            self._words[machine.word] |= WANTS_RUN
-        elif op == GET:
-            answer = self.now - machine.began
-        elif op == UPDATE:
-            self._words[NOW_WORD] = value + machine.began
-        elif op == GET_TOD:
-            answer = self.epoch + self.now
-        elif op != BROADCAST:
-            raise MachineError(f"machine {machine.name} sent the calendar a message that no kernel sends: op {op}")
-        self._send(machine, ACK, seq, answer)
-
-    @staticmethod
-    def _send(machine: Machine, op: int, seq: int, value: int) -> None:
-        try:
-            machine.connection.sendall(MESSAGE.pack(op, seq, value))
-        except ConnectionError:
-            return  # it just ended; the end of its connection is heard next
 
 
 def cpu_seconds(pids: Iterable[int]) -> dict[int, float]:

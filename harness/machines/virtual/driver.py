@@ -15,12 +15,12 @@ from fenceline.machines.console import SOFTDOG_FIRES, FileTail
 from fenceline.machines.image import GuestImage
 from fenceline.machines.protocol import DriverContext, MachineSpec, Power
 from fenceline.machines.virtual.build import VirtualKernel
-from fenceline.machines.virtual.calendar import Machine as Place
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.console import Console
 from fenceline.machines.virtual.disk import Disk, Medium
 from fenceline.machines.virtual.machine import Kernel
 from fenceline.machines.virtual.nic import NetworkCard
+from fenceline.machines.virtual.place import Place
 from fenceline.machines.virtual.seeded import seed_of, seeded_library
 from fenceline.machines.virtual.session import CommandLine, ConsoleSession, seed_shell
 from fenceline.machines.virtual.stream import LineStream

@@ -56,7 +56,7 @@ class VirtualFabric(SwitchRules):
 
     def create(self) -> None:
         """The world begins."""
-        self.clock.stay()
+        self.clock.stay(len(self.topology.nodes))
 
     def close(self) -> None:
         """The world ends: it is the last of a cluster that is taken down. May be repeated."""

@@ -11,10 +11,10 @@ from pathlib import Path
 from fenceline.core.errors import HostError, MachineError
 from fenceline.machines import process
 from fenceline.machines.resets import telling_of_resets
-from fenceline.machines.virtual import calendar as time
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.disk import Disk
 from fenceline.machines.virtual.nic import NetworkCard
+from fenceline.machines.virtual.place import Place
 from fenceline.machines.virtual.vhost import Device
 from fenceline.machines.virtual.work import PROFILES, Work
 
@@ -33,10 +33,10 @@ class Kernel:
         self.folder, self.console, self.devices, self.memory = folder, console, list(devices), memory
         self.arguments = work.arguments()
         self.slowness = 1.0
-        self.place: time.Machine | None = None
+        self.place: Place | None = None
         self._process: subprocess.Popen | None = None
         for device in self.devices:
-            device.machine = number
+            device.plug_into(number)
         folder.mkdir(parents=True, exist_ok=True)
         self._exec = telling_of_resets(folder)
 
@@ -67,7 +67,7 @@ class Kernel:
             MachineError: it ended at once, or never gave the right to run back.
         """
         try:
-            with self.console.open("ab") as console, process.ordinary_priority():
+            with self.console.open("ab") as console, process.ordinary_priority(), self.calendar.cpus.of(self.number):
                 # a group, but no session, of its own: the host's scheduler shares a CPU among sessions, and whoever has
                 # the turn in this world would wait for those that wait for it
                 self._process = subprocess.Popen(
@@ -90,8 +90,8 @@ class Kernel:
     def slow(self, slowness: float) -> None:
         """Its work takes ``slowness`` times as long from now on, also when it was off in between."""
         self.slowness = slowness
-        if self.place is not None:
-            self.calendar.slow(self.place, slowness)
+        if self.place is not None and self.place.is_alive:
+            self.place.slow(slowness)
 
     def power_off(self) -> None:
         """A power cut: the processes are killed, the calendar forgets them, the devices are unplugged. May be

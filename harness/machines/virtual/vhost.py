@@ -9,6 +9,7 @@ specification 1.2, 2.7 "Split Virtqueues".
 
 from __future__ import annotations
 
+import contextlib
 import mmap
 import os
 import socket
@@ -19,7 +20,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from fenceline.core.errors import MachineError
-from fenceline.machines.virtual.calendar import Calendar
+from fenceline.machines.virtual.calendar import NOBODY, Calendar
 
 # VhostUserRequest, as far as drivers/virtio/uml sends them
 (_GET_FEATURES, _SET_FEATURES, _SET_OWNER, _RESET_OWNER, _SET_MEM_TABLE) = range(1, 6)
@@ -55,6 +56,7 @@ class Ring:
     taken: int = 0  # of available ones, modulo 2**16
     given: int = 0
     enabled: bool = False
+    called_after: int | None = None  # so many turns of its machine
 
 
 class Device:
@@ -72,7 +74,7 @@ class Device:
         self.calendar, self.name, self.path = calendar, name, path
         self.rings: list[Ring] = []
         self.memory: mmap.mmap | None = None
-        self.machine = 0  # the number of the machine that it is plugged into
+        self.machine = NOBODY  # the number of the machine that it is plugged into
         self.plugged = 0  # times that a machine was: a job of an earlier one has nothing to do any more
         self._offset = 0  # from an address of the guest to one in ``memory``
         self._connection: socket.socket | None = None
@@ -132,9 +134,18 @@ class Device:
         struct.pack_into("<H", self.memory, ring.used + 2, ring.given)
 
     def call(self, number: int) -> None:
-        """Interrupts the guest for ring ``number``, unless it does not want that. Only in the calendar's turn."""
-        if self.memory is not None and not self.memory[self.rings[number].available] & _NO_INTERRUPT:
-            self._ask(_VRING_CALL, struct.pack("<II", number, 0))
+        """Interrupts the guest for ring ``number``, unless it does not want that, or has not run since the last time.
+        Only in the calendar's turn."""
+        if self.memory is None:
+            return
+        ring = self.rings[number]
+        if self.memory[ring.available] & _NO_INTERRUPT:
+            return
+        if (place := self.calendar.machines.get(self.machine)) is not None:
+            if ring.called_after == place.runs:
+                return
+            ring.called_after = place.runs
+        self._ask(_VRING_CALL, struct.pack("<II", number, 0))
 
     def config_changed(self) -> None:
         """Tells the guest that ``config`` changed. Only in the calendar's turn."""
@@ -166,6 +177,12 @@ class Device:
         return done
 
     # from plugging in to pulling out
+
+    def plug_into(self, number: int) -> None:
+        """It is a device of the machine with this number, and heard in its turns."""
+        self.machine = number
+        self.calendar.unwatch(self._listener)
+        self.calendar.watch(self._listener, self._accept, number)
 
     def unplug(self) -> None:
         """The machine's power is gone. May be repeated."""
@@ -200,7 +217,7 @@ class Device:
         self._is_set_up = False
         self.rings = [Ring() for _ in range(self.rings_wanted)]
         self._connection = connection
-        self.calendar.watch(connection, self._readable)
+        self.calendar.watch(connection, self._readable, self.machine)
 
     def _readable(self) -> None:
         try:
@@ -211,8 +228,8 @@ class Device:
                 self._descriptors += descriptors
         except ConnectionError:
             data = b""
-        if not data:
-            self.unplug()
+        if not data:  # its kernel has ended. When that is heard is the host's chance: its machine unplugs it
+            self.calendar.unwatch(self._connection)
             return
         data = self._rest + data
         while len(data) >= _HEADER.size:
@@ -230,15 +247,11 @@ class Device:
                 answer = bytes(8)
             if answer is not None:
                 self._reply(request, answer)
-            if self._connection is None:
-                return
         self._rest = data
 
     def _reply(self, request: int, payload: bytes) -> None:
-        try:
+        with contextlib.suppress(ConnectionError):  # it just ended; the end of its connection is heard next
             self._connection.sendall(_HEADER.pack(request, _VERSION | _IS_REPLY, len(payload)) + payload)
-        except ConnectionError:
-            self.unplug()
 
     def _configure(self, request: int, payload: bytes) -> bytes | None:
         """Takes one message of the set-up; returns the answer that it has of its own."""
@@ -298,12 +311,14 @@ class Device:
             self.calendar.meet(self.machine, lambda: self._tell(message))
 
     def _tell(self, message: bytes) -> None:
+        if self._backend is None:  # unplugged while it waited for the machine's turn
+            return
         try:
             self._backend.sendall(message)
         except ConnectionError:
             return  # it just ended; the end of its connection is heard next
         if not self._was_taken():
-            self.calendar.serve(self._was_taken, f"the guest at {self.name}")
+            self.calendar.serve(self._was_taken, f"the guest at {self.name}", self.machine)
 
     def _was_taken(self) -> bool:
         """Whether the kernel has answered, within ``_ANSWERS_WITHIN``; or never will."""

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import struct
+from types import SimpleNamespace
 
 import pytest
 
 from fenceline.core.errors import MachineError
-from fenceline.machines.virtual.calendar import NOW_WORD
 from fenceline.machines.virtual.console import Console
 from fenceline.machines.virtual.disk import CACHE, SECTOR, Disk, Medium
 from fenceline.machines.virtual.frames import NO_HEADER, Frame
@@ -170,14 +170,33 @@ def test_what_a_guest_sends_ahead_of_the_world_is_lost_if_its_power_goes_before(
     guest = Frontend(card, 2)
     guest.put(guest.at(0), NO_HEADER + frame(MAC, OTHER))
     for ahead in (400, 900):
-        calendar._words[NOW_WORD] = ahead
+        calendar._now = ahead
         guest.offer(1, (guest.at(0), 64, False))
-    calendar._words[NOW_WORD] = 0
+    calendar._now = 0
     calendar.at(500, card.unplug)
     calendar.run_until(1_000_000)
     assert seen == [400]
     card.close()
     guest.close()
+
+
+def test_a_machine_that_has_not_run_since_its_interrupt_gets_no_other_one(guest, disk, monkeypatch):
+    place = SimpleNamespace(runs=7)
+    with monkeypatch.context() as patch:
+        patch.setattr(disk.calendar, "machines", {disk.machine: place})
+        patch.setattr(disk.calendar, "meet", lambda number, tell: tell())
+        for place.runs in (7, 7, 8, 8):
+            disk.call(0)
+    assert len(guest.calls) == 2
+
+
+def test_what_a_guest_asked_before_its_kernel_ended_is_done_whenever_that_is_heard(guest, disk):
+    guest.put(guest.at(0), struct.pack("<IIQ", 1, 0, 0))
+    guest.offer(0, (guest.at(0), 16, False), (guest.at(1), SECTOR, False), (guest.at(4), 1, True))
+    guest.socket.close()
+    disk._readable()
+    disk.calendar.run_until(10_000_000)
+    assert guest.used(0)
 
 
 def test_a_frame_waits_until_the_guest_has_room(calendar, tmp_path):

@@ -3,6 +3,7 @@ kernel (``fenceline kernel build``)."""
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import tempfile
@@ -45,10 +46,13 @@ def folder():
 class World:
     """Two guests at a switch; ``said`` is what the first one's script says, with its time."""
 
-    def __init__(self, folder: Path, script: str, seed: int = 1, work: Work = PROFILES["free"]) -> None:
+    def __init__(self, folder: Path, script: str, seed: int = 1, work: Work = PROFILES["free"],
+                 cpus: list[int] | None = None) -> None:
         folder.mkdir()
         self.calendar = Calendar(folder / "clock", EPOCH)
         self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
+        if cpus is not None:
+            self.calendar.side_by_side(STRETCH, cpus)
         self.said: list[tuple[int, str]] = []
         self.kernels = []
         switch, image = Switch(self.calendar, "lan"), find_image()
@@ -253,3 +257,16 @@ echo the end
         assert len(waited) == 2 and max(map(float, waited)) < 0.1
     finally:
         world.close()
+
+
+def test_guests_side_by_side_take_the_same_course_on_one_cpu_as_on_two(folder):
+    def course(name, cpus):
+        world = World(folder / name, "sleep 2; ping -c 100 -i 0.01 10.0.0.2; echo the end\n", cpus=cpus)
+        try:
+            world.until("the end", 30)
+            return world.calendar.steps, world.calendar.digest, world.calendar.traffic, world.said
+        finally:
+            world.close()
+    alone = course("a", [])
+    assert "100 packets transmitted, 100 received" in "".join(part for _, part in alone[-1])
+    assert course("b", sorted(os.sched_getaffinity(0))[-1:]) == alone

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.core.errors import ClusterError, HostError, MachineError, Timeout
+from fenceline.machines import process
 from fenceline.machines.drivers import make_driver
 from fenceline.machines.frames import Watch
 from fenceline.machines.sockets import ArpFrames, TcpTo
@@ -374,3 +375,18 @@ def test_without_its_kernel_it_says_how_that_is_had(monkeypatch, tmp_path):
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path))
     with pytest.raises(HostError, match="fenceline kernel build"):
         make_driver("virtual", None)
+
+
+@pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
+@pytest.mark.parametrize(("machines", "others", "workers"), [(11, 0, None), (12, 0, True), (12, 1, False)])
+def test_many_machines_run_side_by_side_on_the_cpus_that_nobody_else_keeps_to(clock, monkeypatch, machines, others,
+                                                                              workers):
+    told = []
+    monkeypatch.setattr(process, "_kept_to", lambda ours: dict.fromkeys(sorted(ours), others))
+    monkeypatch.setattr(clock.calendar, "side_by_side", lambda tick, cpus: told.append(cpus))
+    try:
+        clock.stay(machines)
+        assert [bool(cpus) for cpus in told] == ([] if workers is None else [workers])
+        assert not any(os.sched_getaffinity(0).intersection(cpus) for cpus in told)
+    finally:
+        clock.end()
