@@ -98,6 +98,9 @@ class Shape(Strict):
     work: Literal["free", "server"] = Field("free", description="what the CPU's work takes in virtual time: next to "
                                                                 "nothing, or what it takes on a server; elsewhere it "
                                                                 "takes what it takes")
+    side_by_side: bool | None = Field(None, description="in virtual time the machines share several CPUs of the host, "
+                                                        "and their interrupts come up to 1 ms late; absent: where "
+                                                        "there are twelve or more")
     boot_deadline: Duration = Field(120.0, description="a machine answers by then, once its guest executes (x 5 where "
                                                        "it is emulated)")
     form_deadline: Duration = Field(120.0, description="the cluster is healthy and answers by then (x 5 likewise)")

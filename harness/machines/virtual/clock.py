@@ -26,8 +26,6 @@ from fenceline.machines.virtual.switch import LATENCY
 EPOCH = 1_800_000_000_000_000_000
 #: ns for which a machine that has work is not interrupted: a tenth of its scheduler's tick.
 STRETCH = 1_000_000
-#: So many machines, or more, run side by side, however few CPUs the host has: their interrupts wait up to ``STRETCH``.
-MANY = 12
 _MORE_CPUS = 3  # a fifth of all work is Python's, which does one thing at a time
 
 
@@ -174,12 +172,13 @@ class VirtualClock:
         self.make_ready(made._turn)
         return made
 
-    def stay(self, machines: int = 1) -> None:
+    def stay(self, side_by_side: bool = False) -> None:
         """Until ``end`` the calling thread, and what it starts, stay on one CPU: one of us and of all machines runs
-        at a time, and from one CPU to another the turn takes twice as long. Only ``MANY`` ``machines`` have work at the
-        same time often enough to be given further CPUs, where the host has some to spare. From the main thread."""
+        at a time, and from one CPU to another the turn takes twice as long. Machines that are to run
+        ``side_by_side`` get further CPUs, where the host has some to spare; either way their interrupts wait up to
+        ``STRETCH``. From the main thread."""
         self._cpus = keep_to_one_cpu()
-        if machines >= MANY:
+        if side_by_side:
             self.calendar.side_by_side(STRETCH, spare_cpus(self._cpus)[:_MORE_CPUS])
 
     def visit(self, look: Callable[[], None]) -> None:

@@ -23,6 +23,7 @@ from fenceline.model.shape import Line
 from fenceline.model.topology import Topology
 
 _ASK_AGAIN = 0.1  # s between two ARP probes
+_MANY = 12  # fewer machines seldom have work at the same time
 
 
 class VirtualFabric(SwitchRules):
@@ -56,7 +57,8 @@ class VirtualFabric(SwitchRules):
 
     def create(self) -> None:
         """The world begins."""
-        self.clock.stay(len(self.topology.nodes))
+        said = self.topology.side_by_side
+        self.clock.stay(len(self.topology.nodes) >= _MANY if said is None else said)
 
     def close(self) -> None:
         """The world ends: it is the last of a cluster that is taken down. May be repeated."""

@@ -378,14 +378,16 @@ def test_without_its_kernel_it_says_how_that_is_had(monkeypatch, tmp_path):
 
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
-@pytest.mark.parametrize(("machines", "others", "workers"), [(11, 0, None), (12, 0, True), (12, 1, False)])
-def test_many_machines_run_side_by_side_on_the_cpus_that_nobody_else_keeps_to(clock, monkeypatch, machines, others,
+@pytest.mark.parametrize(("name", "said", "others", "workers"), [
+    ("web-iscsi", None, 0, None), ("web-iscsi", True, 0, True), ("web-16", None, 0, True), ("web-16", False, 0, None),
+    ("web-16", None, 1, False)])
+def test_many_machines_run_side_by_side_on_the_cpus_that_nobody_else_keeps_to(clock, monkeypatch, name, said, others,
                                                                               workers):
-    told = []
+    topology, told = load_topology(name).model_copy(update={"side_by_side": said}), []
     monkeypatch.setattr(process, "_kept_to", lambda ours: dict.fromkeys(sorted(ours), others))
     monkeypatch.setattr(clock.calendar, "side_by_side", lambda tick, cpus: told.append(cpus))
     try:
-        clock.stay(machines)
+        VirtualFabric(clock, topology, 1).create()
         assert [bool(cpus) for cpus in told] == ([] if workers is None else [workers])
         assert not any(os.sched_getaffinity(0).intersection(cpus) for cpus in told)
     finally:
