@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from itertools import pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, is_expected
@@ -11,6 +12,7 @@ from fenceline.judge.begun import begun
 from fenceline.judge.causes import Cause, Causes, Split
 from fenceline.judge.cluster_fs import cluster_fs_losses
 from fenceline.judge.demand import bound, has_quorum, hits, needed, obstacle
+from fenceline.judge.exclusive import CUTTING
 from fenceline.judge.findings import Tally
 from fenceline.judge.history import Ended, History, part_key
 from fenceline.judge.impairment import Impairment, impairments
@@ -255,9 +257,19 @@ def _reasons(history: History, causes: Causes, one: Interruption) -> Iterator[Ca
 
 
 def _was_won(history: History, split: Split, one: Interruption) -> bool:
-    """Whether somebody of the other side had been fenced by then: the split is decided, and this side goes on."""
-    return any(split.cut_ns <= event.t_ns < one.begin_ns and any(
-        one.old in side and event.node not in side for side in split.sides) for event in history.fenced())
+    """Whether somebody of the other side had been fenced by then: the split is decided, and this side goes on,
+    unless it was shot too."""
+    return not _is_being_shut_down(history, one.old, one.begin_ns) and any(
+        split.cut_ns <= event.t_ns < one.begin_ns and any(
+            one.old in side and event.node not in side for side in split.sides) for event in history.fenced())
+
+
+def _is_being_shut_down(history: History, node: str, ns: int) -> bool:
+    """Whether at ``ns`` the fencing device of ``node`` had pressed its power button, and waited for it."""
+    told = [event for event in history.kinds("bmc.request", "bmc.done")
+            if event.node == node and event.data.get("action") in CUTTING]
+    return any(asked.kind == "bmc.request" and asked.t_ns <= ns <= done.t_ns and done.data.get("mode") == "gentle"
+               for asked, done in pairwise(told))
 
 
 def _was_over(topology: Topology, cause: Cause, one: Interruption) -> bool:

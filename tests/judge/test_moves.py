@@ -526,3 +526,14 @@ def test_who_makes_room_for_those_of_a_lost_node_is_moved_for_a_cause(placement,
     log.off(10, B, "power_off").quorum(11, A, True, A, C).quorum(11, C, True, A, C)
     finding = moved(log, 14, A, C).end(60).finding(MOVED)
     assert finding.verdict is verdict, finding.reason
+
+
+@pytest.mark.parametrize(("asked", "done", "mode", "verdict"), [
+    (12, 25, "gentle", PASS), (22, 25, "gentle", FAIL), (12, 15, "gentle", FAIL), (12, 25, "slow", FAIL)])
+def test_a_node_that_its_fencing_device_shuts_down_stops_its_service_though_the_other_one_was_fenced(asked, done, mode,
+                                                                                                     verdict):
+    """Seen: both had shot, and the gentle one's node stopped its service 2 s after the other one was off."""
+    log = base().fault(10, "network-cut", B, cost=Cost(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+    log.parted(11, (A,), (B,)).off(13, B).add(asked, "bmc", A, "bmc.request", action="off")
+    log.add(done, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
+    assert judged(mended(log, 20, A)).verdict is verdict
