@@ -30,7 +30,7 @@ from fenceline.faults.claims import Once
 from fenceline.faults.fitting import misfit
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, read_mapping
-from fenceline.model.load import dump_topology, load_changed
+from fenceline.model.load import load_changed
 from fenceline.model.strict import Strict
 from fenceline.model.topology import Topology
 from fenceline.model.units import Duration
@@ -119,8 +119,15 @@ class Schedule(Strict):
 
 
 def topology_key(topology: Topology) -> str:
-    """By which one sees that a topology has changed."""
-    return hashlib.sha256(dump_topology(topology).encode()).hexdigest()[:12]
+    """By which one sees that a topology has changed. A field that came later than the first keys is left out where
+    nothing is said of it: saved schedules still fit, and a seed draws what it drew."""
+    raw = json.loads(topology.model_dump_json())
+    later = [(raw, "side_by_side")] + [(part, "every") for service in raw["services"].values()
+                                       for part in service["group"] if part["kind"] == "daemon"]
+    for told, name in later:
+        if told[name] is None:
+            del told[name]
+    return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]
 
 
 def service_of(topology: Topology, name: str | None) -> str:

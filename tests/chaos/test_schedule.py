@@ -98,3 +98,9 @@ def test_only_nodes_are_roles(by_hand):
     given = by_hand.actions[1].parameters
     assert resolved("network-cut", given, {SERVES_NOW: "rs-02"}.__getitem__) == {
         "node": "rs-02", "networks": "heartbeat"}
+
+
+def test_a_field_that_is_new_and_not_said_leaves_a_topology_s_key_as_it_was(web):
+    """Seen: two new fields, and no saved schedule fitted its topology any more."""
+    assert topology_key(web) == "2b296e8038c4"
+    assert topology_key(web.model_copy(update={"side_by_side": True})) != topology_key(web)
