@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from fenceline.arguments import adopt, chaos, cluster, host, runs
 from fenceline.arguments.base import Commands
+from fenceline.core import trust
 from fenceline.core.errors import FencelineError
 
 _EPILOG = """\
@@ -29,6 +30,7 @@ def make_parser() -> argparse.ArgumentParser:
         "`pytest features/` runs the tests; this command is for the host, for clusters to\n"
         "try things on, and for saved runs.",
     )
+    trust.add_options(parser.add_argument_group("trust options, before or after any command").add_argument)
     commands = Commands(parser, "command_name")
     host.add_doctor(commands)
     host.add_init(commands)
@@ -54,6 +56,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     args = argparse.Namespace()
     try:
         args = make_parser().parse_args(argv)  # asks the plug-ins for their drivers
+        trust.grant_options(args)
         if argv is None and getattr(args, "makes_network", False):
             _as_root_of_its_own(args)
         status = args.run(args)

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from _pytest.runner import runtestprotocol
 
+from fenceline.core import trust
 from fenceline.core.errors import ClusterSilent, FencelineError, Undecided
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.featurefile import FeatureFile, by_cluster, collect
@@ -56,6 +57,7 @@ def pytest_load_initial_conftests(parser: pytest.Parser) -> Generator[None]:
 
 def pytest_configure(config: pytest.Config) -> None:
     from fenceline.machines.drivers import DRIVERS
+    trust.grant_options(config.option)
     for marker in (*_MARKERS, *(f"{name}: runs on {kind.title} only" for name, kind in DRIVERS.items())):
         config.addinivalue_line("markers", marker)
     if option(config, "seed") is None:

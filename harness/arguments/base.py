@@ -6,6 +6,8 @@ import argparse
 import importlib
 from collections.abc import Callable
 
+from fenceline.core import trust
+
 #: What the help says of a word that names a cluster.
 CLUSTER = "its name or id; may be left out while only one is up"
 
@@ -64,6 +66,8 @@ class Commands:
         )
         if run is not None:
             parser.set_defaults(run=run, answers=answers)
+            # Every command takes them, and `fenceline --help` describes them once.
+            trust.add_options(parser.add_argument, help=argparse.SUPPRESS, default=argparse.SUPPRESS)
         return parser
 
 

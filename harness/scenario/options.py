@@ -8,6 +8,7 @@ from typing import Any, get_args
 
 import pytest
 
+from fenceline.core import trust
 from fenceline.core.project import TOPOLOGIES, TOPOLOGIES_INI, Project, project_here
 from fenceline.machines import drivers
 from fenceline.model.release import Release
@@ -47,6 +48,7 @@ def add_options(parser: pytest.Parser) -> None:
     group = parser.getgroup("fenceline", "Fenceline: chaos and acceptance tests for HA clusters")
     for name, settings in _OPTIONS.items():
         group.addoption(_PREFIX + name, **settings)
+    trust.add_options(group.addoption, _PREFIX.removeprefix("--"))
     parser.addini(TOPOLOGIES_INI, f"folders of the project's own topologies (default: {TOPOLOGIES})", type="paths")
     parser.addini(FEATURES_INI, "folders in which every feature file is for machines, also one of which not a single "
                                 "sentence is known; elsewhere those are that have one (default: none)", type="paths")

@@ -1,0 +1,52 @@
+"""Paths that came from input: every read and write of one goes through ``confined``."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path, PurePath, PurePosixPath
+
+from fenceline.core.errors import FencelineError
+
+
+class UnsafePathError(FencelineError):
+    """A path from input leads out of the folder that it belongs in."""
+
+    status = 2
+
+
+def confined(folder: Path, name: str | PurePath) -> Path:
+    """Return ``folder / name``, provided that it stays inside ``folder``.
+
+    A ``..`` is refused even where it would stay inside: ``files/../conftest.py`` must not name a project's own file.
+
+    Args:
+        folder: A folder that the user named or that Fenceline created. It may itself be a symbolic link.
+        name: A relative path from input. It need not exist.
+
+    Raises:
+        UnsafePathError: If ``name`` is absolute, has a ``..`` or a NUL, or leads outside through a symbolic link.
+    """
+    relative = PurePosixPath(name)
+    if relative.is_absolute() or ".." in relative.parts or "\0" in str(name):
+        raise UnsafePathError(f"{str(name)!r} is not a path inside {folder}: use a relative path without '..'")
+    path = folder / relative
+    if not Path(os.path.realpath(path)).is_relative_to(os.path.realpath(folder)):
+        raise UnsafePathError(f"{path} is a symbolic link that leads out of {folder}: replace it with a copy")
+    return path
+
+
+def create_file(folder: Path, name: str | PurePath, content: str | bytes, mode: int = 0o644) -> Path:
+    """Create the file ``name`` inside ``folder``, with its parent folders, and return its path.
+
+    The file has ``mode`` from the moment it exists, whatever the umask is. Text is written as UTF-8.
+
+    Raises:
+        UnsafePathError: See ``confined``.
+        OSError: If the file exists already or cannot be written.
+    """
+    path = confined(folder, name)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode), "wb") as file:
+        os.fchmod(file.fileno(), mode)
+        file.write(content.encode(errors="replace") if isinstance(content, str) else content)
+    return path
