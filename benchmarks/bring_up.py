@@ -1,6 +1,6 @@
 """Where the seconds go until ``web-iscsi`` stands on the driver ``uml``, and until it is ready for the next scenario.
 
-    .venv/bin/python -m benchmarks.bring_up [debian own] [--runs 3]
+    .venv/bin/python -m benchmarks.bring_up [debian own] [--runs 3] [--also-without-sandbox]
 
 The kernels (``FENCELINE_UML_KERNEL``) take turns, so that a machine whose speed drifts favours none. Each line is the
 median of the seconds since the line before it. It wants a host that has nothing else to do.
@@ -18,6 +18,7 @@ from pathlib import Path
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.clock import SECOND
 from fenceline.core.progress import Progress
+from fenceline.core.trust import NO_SANDBOX
 from fenceline.machines.uml.kernel import CHOICE
 from fenceline.model.load import load_topology
 from fenceline.scenario.pool import ClusterPool
@@ -79,15 +80,19 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kernels", nargs="*", metavar="KERNEL", default=["debian", "own"])
     parser.add_argument("--runs", type=int, default=3, metavar="N")
+    parser.add_argument("--also-without-sandbox", action="store_true", help="add a column for each kernel")
     options = parser.parse_args()
-    runs: dict[str, list[dict[str, float]]] = {kernel: [] for kernel in options.kernels}
+    settings = {kernel: {CHOICE: kernel, NO_SANDBOX.variable: ""} for kernel in options.kernels}
+    if options.also_without_sandbox:
+        settings |= {f"{kernel}, no sandbox": {CHOICE: kernel, NO_SANDBOX.variable: "1"} for kernel in options.kernels}
+    runs: dict[str, list[dict[str, float]]] = {column: [] for column in settings}
     for _ in range(options.runs):
-        for kernel, found in runs.items():
-            os.environ[CHOICE] = kernel
+        for column, found in runs.items():
+            os.environ.update(settings[column])
             found.append(measure())
     print(f"| s, median of {options.runs} | {' | '.join(runs)} |\n|---|{'---|' * len(runs)}")
     for name in runs[options.kernels[0]][0]:
-        print(f"| {name} | " + " | ".join(f"{statistics.median(one[name] for one in found):.1f}"
+        print(f"| {name} | " + " | ".join(f"{statistics.median(one[name] for one in found):.2f}"
                                            for found in runs.values()) + " |")
     return 0
 

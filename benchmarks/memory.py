@@ -21,6 +21,7 @@ from benchmarks.bring_up import relocate
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import FencelineError
 from fenceline.core.progress import Progress
+from fenceline.host.sandbox import program_pid
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 
@@ -64,7 +65,7 @@ def there_and_back(cluster: Cluster) -> None:
 def measure(cluster: Cluster, balloons: list[int]) -> None:
     """Prints a line for each way."""
     members = [cluster.machines[node] for node in cluster.topology.cluster_nodes]
-    pids = [member.processes()[0] for member in members]
+    pids = [program_pid(member.processes()[0]) for member in members]
     there_and_back(cluster)
     print(f"| a member of 512M | MiB of the host |\n|---|---|\n| as it is | {sum(map(taken_mib, pids)) / 2:.0f} |")
     one, other = map(pages, pids)

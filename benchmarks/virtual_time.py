@@ -56,8 +56,8 @@ class Run:
 
 
 def guests_cpu(cluster: Cluster) -> Counter[int]:
-    """CPU seconds that each machine's processes have taken, by the machine's pid, of those that are on now."""
-    groups = {machine.pid for machine in cluster.machines.values()}
+    """CPU seconds that each machine's processes have taken, by their process group, of those that are on now."""
+    groups = {os.getpgid(machine.pid) for machine in cluster.machines.values() if machine.pid}
     taken: Counter[int] = Counter()
     for entry in os.listdir("/proc"):
         with contextlib.suppress(OSError):

@@ -230,10 +230,8 @@ for name in handed made; do
     crm_verify -V -x $name.xml >$name.verified 2>&1
 done
 if [ -e corosync.conf ]; then
-    mkdir -p /var/log/corosync
-    # it wants to be one of its nodes, with a card: the first
-    ip link set lo up
-    sed -n 's/^ *name: //p' corosync.conf | head -n 1 >/proc/sys/kernel/hostname
+    # Corosync must find this host among its nodes: the first one gets its name
+    sed -i "0,/^\\( *name: \\).*/s//\\1$(uname -n)/" corosync.conf
     COROSYNC_MAIN_CONFIG_FILE=/mnt/corosync.conf corosync -t >corosync.said 2>&1 || echo refused >>corosync.said
 fi
 """

@@ -1,38 +1,40 @@
-"""The cluster's own tools, as they are in the guest image, without a machine: the image is mounted read-only in
-namespaces of its own (no network, no processes of the host), and a script runs in it. What it said is kept by the
-content of all that went in, in the cache."""
+"""Runs the cluster's own tools (crmsh, pcs, crm_verify) from the guest image in the sandbox, without a machine.
+
+Input and output stay in memory, so no copy of a configuration is left on disk, however the process ends.
+"""
 
 from __future__ import annotations
 
-import contextlib
-import hashlib
-import json
+import io
 import os
 import subprocess
-import tempfile
+import tarfile
 from collections.abc import Mapping
 from pathlib import Path
+from typing import BinaryIO
 
-from fenceline.core.places import cache_dir
-from fenceline.machines.image import GuestImage, find_image
+from fenceline.core.errors import FencelineError
+from fenceline.core.trust import NO_SANDBOX
+from fenceline.host.sandbox import GIB, Sandbox, sandbox_problem
+from fenceline.machines.image import GuestImage, find_image, unpacked_programs
 
-#: What is written to in the image: each is empty, and forgotten.
-_ROOMS = "tmp run var/log var/lib/pacemaker var/lib/pcsd var/cache root dev"
-_ENTER = rf"""
+#: The folders that the tools write to. Each starts empty.
+_SCRATCH = tuple(map(Path, ("/mnt", "/run", "/var/log/crmsh", "/var/log/pacemaker", "/var/log/pcsd",
+                            "/var/log/corosync", "/var/lib/corosync", "/var/lib/pacemaker/cib", "/var/lib/pcsd",
+                            "/var/cache/crm")))
+_ENVIRONMENT = {"HOME": "/tmp", "LANG": "C.UTF-8", "CIB_file": "/tmp/cib.xml", "PYTHONPATH": "/run"}
+_TIMEOUT_S = 600.0  # they take a few seconds on an idle host
+_MAX_FILE_BYTES = 64 * 2**20
+#: The files arrive as a tar archive on standard input, and leave as one on standard output.
+_DRIVER = f"""\
 set -e
-mount -o loop,ro,noload "$1" "$2"
-for d in {_ROOMS}; do mount -t tmpfs none "$2/$d"; done
-mkdir -p "$2/var/log/crmsh" "$2/var/log/pacemaker" "$2/var/log/pcsd" "$2/var/lib/pacemaker/cib" "$2/var/cache/crm"
-mknod -m 666 "$2/dev/null" c 1 3
-mknod -m 666 "$2/dev/urandom" c 1 9
-mount --bind "$3" "$2/mnt"
-mount -t proc none "$2/proc"
-cd "$2/mnt"
-exec chroot "$2" /usr/bin/env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CIB_file=/tmp/cib.xml \
-    /bin/sh -c 'cd /mnt && exec /bin/sh ./script'
+ulimit -f {_MAX_FILE_BYTES // 512}
+tar -x
+# crmsh gives its log to the user hacluster, and the sandbox has no such id
+echo 'import shutil; shutil.chown = lambda *_, **__: None' >/run/sitecustomize.py
+sh ./script </dev/null >said 2>&1 || true
+exec tar -c .
 """
-_DONE_WITHIN = 600.0  # s: some seconds where nothing else runs
-_UNSHARE = ("unshare", "--mount", "--net", "--ipc", "--uts", "--pid", "--fork", "--kill-child=KILL")
 
 
 class ToolsError(Exception):
@@ -40,57 +42,69 @@ class ToolsError(Exception):
 
 
 class Tools:
-    """Those of ``image``."""
+    """The tools of one guest image."""
 
     def __init__(self, image: GuestImage) -> None:
         self._image = image
 
     def run(self, script: str, files: Mapping[str, str]) -> dict[str, str]:
-        """Runs ``script`` by sh in a folder with ``files`` {name: text}; ``CIB_file`` is /tmp/cib.xml. Returns the
-        files that are there afterwards and are new or changed, ``said`` (all that it printed) among them.
+        """Run a shell script in a folder that holds ``files``. ``CIB_file`` is /tmp/cib.xml.
+
+        Args:
+            script: The script's text.
+            files: Text by file name.
+
+        Returns:
+            Text by file name, of the regular files that are new or changed. ``said`` has all that the script printed.
 
         Raises:
-            ToolsError: the image can't be used here (no root, no loop device), or the script did not end in time.
+            ToolsError: If the image or the sandbox cannot be used, or the script does not end in time.
         """
-        told = json.dumps([self._image.key, _ENTER, script, dict(files)], sort_keys=True)
-        kept = cache_dir() / "tools" / f"{hashlib.sha256(told.encode(errors='surrogatepass')).hexdigest()[:32]}.json"
-        with contextlib.suppress(OSError, ValueError):
-            return json.loads(kept.read_text(encoding="utf-8"))
-        found = self._run(script, files)
-        # configurations have passwords in them
-        with contextlib.suppress(OSError):
-            kept.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            part = kept.with_name(f"{kept.name}.{os.getpid()}")
-            with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
-                json.dump(found, file)
-            part.replace(kept)
-        return found
-
-    def _run(self, script: str, files: Mapping[str, str]) -> dict[str, str]:
-        with tempfile.TemporaryDirectory(prefix="fenceline-tools-") as place:
-            room, root = Path(place) / "room", Path(place) / "root"
-            room.mkdir()
-            root.mkdir()
-            for name, text in {**files, "script": f": > begun\n{script}"}.items():
-                (room / name).write_text(text, encoding="utf-8", errors="replace")
+        with _memory_file() as request, _memory_file() as response, _memory_file() as errors:
+            _write_archive(request, {**files, "script": script})
             try:
-                done = subprocess.run([*_UNSHARE, "sh", "-c", _ENTER, "sh", str(self._image.rootfs), str(root),
-                                       str(room)], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                      stderr=subprocess.STDOUT, timeout=_DONE_WITHIN, check=False)
+                sandbox = Sandbox(system=unpacked_programs(self._image), scratch=_SCRATCH, workdir=_SCRATCH[0],
+                                  environment=_ENVIRONMENT, memory_bytes=GIB)
+                with sandbox.running(["sh", "-c", _DRIVER], stdin=request, stdout=response, stderr=errors) as child:
+                    child.wait(_TIMEOUT_S)
             except subprocess.TimeoutExpired as error:
-                raise ToolsError(f"they did not end within {_DONE_WITHIN:g} s") from error
-            except OSError as error:
+                raise ToolsError(f"they did not end within {_TIMEOUT_S:g} s") from error
+            except (OSError, FencelineError) as error:
                 raise ToolsError(str(error)) from error
-            said = done.stdout.decode(errors="replace")
-            if not (room / "begun").exists():
-                raise ToolsError(said.strip()[-300:] or f"unshare ended with {done.returncode}")
-            found = {path.name: path.read_text(encoding="utf-8", errors="replace") for path in room.iterdir()
-                     if path.is_file()}
-        return {"said": said} | {name: text for name, text in found.items()
-                                 if name not in ("script", "begun") and text != files.get(name)}
+            if child.returncode:
+                errors.seek(0)
+                raise ToolsError(errors.read(300).decode(errors="replace").strip() or f"exit status {child.returncode}")
+            results = _read_archive(response)
+        return {"said": ""} | {name: text for name, text in results.items()
+                               if name != "script" and text != files.get(name)}
 
 
 def find_tools() -> Tools | None:
-    """The tools, where the guest image is in the cache and may be mounted: as root."""
-    image = find_image() if os.geteuid() == 0 else None
-    return Tools(image) if image else None
+    """Return the tools, or None if the guest image is not built or there is no sandbox to run them in."""
+    image = find_image()
+    return Tools(image) if image and not NO_SANDBOX.is_given and not sandbox_problem() else None
+
+
+def _memory_file() -> BinaryIO:
+    return open(os.memfd_create("fenceline-tools"), "w+b")
+
+
+def _write_archive(file: BinaryIO, texts: Mapping[str, str]) -> None:
+    with tarfile.open(fileobj=file, mode="w") as archive:
+        for name, text in texts.items():
+            content = text.encode(errors="replace")
+            member = tarfile.TarInfo(name)
+            member.size = len(content)
+            archive.addfile(member, io.BytesIO(content))
+    file.seek(0)
+
+
+def _read_archive(file: BinaryIO) -> dict[str, str]:
+    """Return the regular files of an untrusted archive. A sparse file could claim any size, and is left out."""
+    file.seek(0)
+    try:
+        with tarfile.open(fileobj=file, mode="r:") as archive:
+            return {member.name.removeprefix("./"): archive.extractfile(member).read().decode(errors="replace")
+                    for member in archive if member.isfile() and not member.issparse()}
+    except tarfile.TarError as error:
+        raise ToolsError(f"their output cannot be read: {error}") from error

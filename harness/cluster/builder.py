@@ -4,7 +4,6 @@ disks."""
 from __future__ import annotations
 
 import json
-import shutil
 import socket
 import tempfile
 from collections.abc import Callable, Iterator, Mapping
@@ -16,6 +15,7 @@ from typing import Any
 from fenceline.cluster.access import end_connections
 from fenceline.core.chance import derived
 from fenceline.core.clock import Clock
+from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
 from fenceline.fencing.bmc import bmcs
 from fenceline.guest import fence
@@ -62,7 +62,7 @@ def run_folder(identity: str, journal: Journal, undo: ExitStack) -> Path:
     entry = journal.begin("folder", path=str(folder))
     folder.mkdir(mode=0o700)
     undo.callback(journal.done, entry)
-    undo.callback(shutil.rmtree, folder, ignore_errors=True)
+    undo.callback(remove_folder, folder)
     return folder
 
 

@@ -26,6 +26,7 @@ from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
 from fenceline.guest.ssh import Session
+from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.drivers import make_driver, make_fabric, needs_network, provide_kernel
 from fenceline.machines.imagestore import held
 from fenceline.machines.protocol import DriverContext, Machine, Power
@@ -103,6 +104,7 @@ class Cluster:
             raise
 
     def _build(self) -> None:
+        require_sandbox()
         topology = self.topology
         self.guests = Guests(topology, self.options.debs, self.progress)
         for image in self.guests.all_images():

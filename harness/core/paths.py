@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import subprocess
 from pathlib import Path, PurePath, PurePosixPath
 
 from fenceline.core.errors import FencelineError
@@ -50,3 +51,11 @@ def create_file(folder: Path, name: str | PurePath, content: str | bytes, mode: 
         os.fchmod(file.fileno(), mode)
         file.write(content.encode(errors="replace") if isinstance(content, str) else content)
     return path
+
+
+def remove_folder(folder: Path) -> None:
+    """Remove a folder that foreign code has written to, as far as possible. Links and mounts are not followed.
+
+    ``shutil.rmtree`` is recursive in Python 3.11, and a guest can nest folders deeper than Python's stack.
+    """
+    subprocess.run(["rm", "-rf", "--one-file-system", "--", str(folder)], stdin=subprocess.DEVNULL, check=False)

@@ -1,7 +1,8 @@
 """What libvirt is told of QEMU, where the harness runs machines and where a cluster's nodes do."""
 
-#: Root without cgroups and security labels: the machines are confined by the fabric, and on a host (or in a container)
-#: without systemd libvirt can have neither. No second daemon for the console.
+#: Root without cgroups and security labels: on a host (or in a container) without systemd libvirt can have neither.
+#: On the host, the emulator that libvirt starts is a launcher that puts QEMU into the sandbox as an unprivileged user.
+#: No second daemon for the console.
 QEMU_CONF = """\
 user = "root"
 group = "root"

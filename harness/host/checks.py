@@ -15,6 +15,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from fenceline.core.places import cache_dir
+from fenceline.core.trust import NO_SANDBOX
 from fenceline.host.info import Host
 from fenceline.host.rootless import lacking_capabilities
 from fenceline.journal.journal import state_dir
@@ -73,6 +74,17 @@ def tun(host: Host) -> Check:
                else "modprobe tun; in a container: --device /dev/net/tun")
         return Check("/dev/net/tun", State.MISSING, why, fix, (RUN,))
     return Check("/dev/net/tun", State.OK, "can be opened")
+
+
+def sandbox(host: Host) -> Check:
+    """Guests and other foreign content run only in the sandbox, unless the user says otherwise."""
+    if NO_SANDBOX.is_given:
+        return Check("sandbox", State.NOTE, "switched off: guests and commands from input have all of your rights")
+    if problem := host.sandbox_problem():
+        return Check("sandbox", State.MISSING, "not available: guests and other foreign content are refused",
+                     f"{problem}; or, only for input that you trust: {NO_SANDBOX.usage}", (RUN,),
+                     () if host.which("bwrap") else ("bubblewrap",))
+    return Check("sandbox", State.OK, "guests and other foreign content run unprivileged, in bubblewrap")
 
 
 def program(name: str, package: str, what: str, *needed_by: str) -> Callable[[Host], Check]:

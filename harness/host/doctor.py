@@ -16,6 +16,7 @@ def all_checks() -> tuple[Callable[[Host], Check], ...]:
     return (
         of_host.root,
         of_host.tun,
+        of_host.sandbox,
         *of_host.PROGRAMS,
         *(check for kind in DRIVERS.values() for check in kind.checks()),
         of_host.netem,

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from fenceline.core.places import search_path
-from fenceline.host import rootless
+from fenceline.host import rootless, sandbox
 from fenceline.journal.journal import state_dir
 from fenceline.machines.image import GuestImage, find_image
 
@@ -33,6 +33,10 @@ class Host:
     def without_root(self) -> list[str]:
         """What keeps an ordinary user from running clusters here."""
         return rootless.hindrances()
+
+    def sandbox_problem(self) -> str:
+        """Why the sandbox does not work here, with the remedy; "" if it does."""
+        return sandbox.sandbox_problem()
 
     def has_many_ids(self) -> bool:
         """Whether an ordinary user may build the guest image here."""

@@ -22,7 +22,8 @@ from fenceline.core.places import search_path
 #: Says to the program that it is the second one, and who asked.
 INSIDE = "FENCELINE_ROOTLESS"
 #: What Docker's and Podman's containers need, where they are not to be privileged.
-CONTAINER = "--device /dev/net/tun --security-opt seccomp=unconfined --security-opt apparmor=unconfined"
+CONTAINER = ("--device /dev/net/tun --security-opt seccomp=unconfined --security-opt apparmor=unconfined "
+             "--security-opt systempaths=unconfined")
 #: Bits of linux/capability.h.
 _NEEDED = {"CAP_NET_ADMIN": 12, "CAP_SYS_ADMIN": 21}
 #: /run as it was, but with a /run/netns that is ours: `ip netns` keeps its names there. $@ is the program.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import tempfile
 from collections.abc import Callable
 from contextlib import contextmanager
@@ -13,6 +12,7 @@ from pathlib import Path
 
 from fenceline.core import lock
 from fenceline.core.errors import FencelineError, HostError
+from fenceline.core.paths import remove_folder
 from fenceline.journal.journal import Entry, open_entries, state_dir
 from fenceline.machines import process
 from fenceline.machines.kinds import LeavesThings, kinds_that
@@ -95,7 +95,9 @@ def _undo_folder(entry: Entry) -> str:
     if not any(_NAMESPACE.fullmatch(part) for part in path.parts) or ".." in path.parts:
         raise HostError(f"refused: {path} is not a folder of a run (below {tempfile.gettempdir()}/fl-...)")
     if path.exists():
-        shutil.rmtree(path)
+        remove_folder(path)
+        if path.exists():
+            raise HostError(f"{path} cannot be removed")
         return f"folder {path}"
     return ""
 

@@ -10,8 +10,8 @@ from fenceline.core.errors import FencelineError, HostError, MachineError
 from fenceline.machines.console import FileTail, why_ended
 from fenceline.machines.hold import Hold
 from fenceline.machines.image import GuestImage
+from fenceline.machines.kernel_process import RESET_STATUS
 from fenceline.machines.protocol import DriverContext, Link, MachineSpec, Power
-from fenceline.machines.resets import RESET_STATUS
 
 
 class Cable:

@@ -16,6 +16,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.wait import Deadline
 from fenceline.host import rootless
+from fenceline.host.sandbox import sandbox_user_id
 from fenceline.journal.journal import Journal
 from fenceline.machines.devices import HostDevices
 from fenceline.machines.namespace import NETNS_DIR, entered_namespace, remove_namespace, run_command
@@ -81,7 +82,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         for node in topology.nodes:
             for network in topology.networks_of(node):
                 tap = self.tap(node, network)
-                lines += [f"tuntap add dev {tap} mode tap",
+                lines += [f"tuntap add dev {tap} mode tap user {sandbox_user_id()}",
                           f"link set {tap} addrgenmode none",
                           f"link set {tap} master {self.bridge(network)} up"]
         self.ip_batch(lines)

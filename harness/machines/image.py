@@ -24,8 +24,10 @@ from typing import Any
 from fenceline.core import lock
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
+from fenceline.core.paths import remove_folder
 from fenceline.core.places import cache_dir, search_path
 from fenceline.host import rootless
+from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.apt import debian_source, read_host
 from fenceline.machines.kinds import BootsOwnKernel, kinds_that
 from fenceline.machines.rootfs import RECIPE, ROOTFS_SIZE, ImageError, deb_files, make_rootfs, release_files
@@ -148,6 +150,36 @@ def ensure_image(progress: Callable[[str], None] = print, guest: Guest = PLAIN) 
         return _build(key, guest, store, progress)
 
 
+def unpacked_programs(image: GuestImage) -> Path:
+    """Return a folder with the /usr and /etc of ``image``, to run its programs without a machine or a mount.
+
+    The first call unpacks it into the image's folder (some seconds, 750 MiB).
+
+    Raises:
+        ImageError: If the image cannot be unpacked.
+        OSError: If the image's folder cannot be written.
+    """
+    folder = image.folder / "programs"
+    if folder.is_dir():
+        return folder
+    with only_builder(image.folder, lambda _: None, "the image's programs"):
+        if not folder.is_dir():
+            draft = image.folder / f"{STALE}programs"
+            remove_tree(draft)
+            draft.mkdir()
+            done = subprocess.run(["debugfs", "-R", "rdump /usr /etc /bin /sbin /lib /lib64 .", str(image.rootfs)],
+                                  cwd=draft, env={"PATH": search_path()}, stdin=subprocess.DEVNULL,
+                                  capture_output=True, text=True, check=False)
+            # debugfs always exits with 0. An ordinary user cannot keep the owners, and does not need them.
+            errors = [line for line in done.stderr.splitlines()[1:] if "changing ownership" not in line]
+            if errors:
+                remove_tree(draft)
+                raise ImageError(f"can't unpack the guest image {image.rootfs}: {errors[0]}")
+            remove_tree(draft / "usr/lib/modules")
+            draft.rename(folder)
+    return folder
+
+
 def _own_disk(guest: Guest) -> GuestImage:
     """A disk of the user's own. Its key goes by its size and when it was written: what is in it are many GiB."""
     path = Path(guest.image).expanduser().absolute()
@@ -204,7 +236,7 @@ def remove_tree(folder: Path) -> None:
             f"unmount it first: umount {' '.join(str(m) for m in mounted)}"
         )
     # A mount that appears meanwhile is not entered either.
-    subprocess.run(["rm", "-rf", "--one-file-system", "--", str(folder)], stdin=subprocess.DEVNULL, check=False)
+    remove_folder(folder)
 
 
 def _check_host(store: Path) -> None:
@@ -213,8 +245,6 @@ def _check_host(store: Path) -> None:
         "patchelf": "patchelf",
         "mkfs.ext4": "e2fsprogs",
         "apt-get": "apt",
-        "setpriv": "util-linux",
-        "unshare": "util-linux",
     }
     missing = sorted({package for tool, package in needed.items() if not shutil.which(tool, path=search_path())})
     if missing:
@@ -222,6 +252,7 @@ def _check_host(store: Path) -> None:
             "can't build the guest image: not installed: "
             f"{', '.join(missing)}; try: apt-get install {' '.join(missing)}"
         )
+    require_sandbox()
     if rootless.has_no_network():
         raise ImageError("this needs a guest image that is not in the cache; build it beforehand: fenceline image "
                          "build (with the topology's name, where that says its guest)")

@@ -6,19 +6,18 @@ import os
 import re
 import shlex
 import shutil
-import signal
 import subprocess
 import threading
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
-from fenceline.core.places import search_path
+from fenceline.core.paths import create_file
+from fenceline.host.sandbox import Sandbox
 from fenceline.machines.apt import read_host, release_sources
 from fenceline.machines.kinds import ImageKernel
-from fenceline.machines.process import signal_group
 from fenceline.model.guest import Guest
 
 RECIPE = Path(__file__).with_name("recipe")
@@ -30,6 +29,12 @@ ROOTFS_SIZE = 3 * 2**30  # bytes; a sparse file: what is unused takes no room on
 TICK = 10.0  # seconds between two "still at it" lines
 # A fixed identity for the file system, so that two builds of one recipe can be compared.
 FS_UUID = "fe4ce11e-0000-4000-8000-00000000f11e"
+#: The files of a finished image.
+OUTPUTS = ("rootfs.ext4", "vmlinuz", "initrd", "packages.txt")
+#: What apt and mmdebstrap need of the host's /etc to find and trust a mirror. apt's auth.conf is not among them.
+_HOST_FILES_FOR_APT = tuple(Path("/etc", name) for name in (
+    "resolv.conf", "hosts", "nsswitch.conf", "passwd", "group", "ssl/certs", "apt/trusted.gpg", "apt/trusted.gpg.d"))
+_PROXIES = ("http_proxy", "https_proxy", "no_proxy")
 
 
 class ImageError(HostError):
@@ -91,23 +96,41 @@ def make_rootfs(
     progress: Callable[[str], None],
     guest: Guest,
 ) -> None:
-    """Run mmdebstrap with what ``guest`` has beside the recipe; its last hook writes the file system, while owners are
-    still right.
+    """Build the files of an image into ``result``, using the empty folder ``work``.
+
+    Packages and ``guest.run`` are foreign programs, so every stage runs in a sandbox of its own. Only the first has the
+    host's network. Only the last can write to ``result``, and by then no foreign process is left.
 
     Raises:
         ImageError: it failed; or the host's apt knows no mirror of Debian.
     """
     packages = packages_of(guest.release)
-    tools = work / "tmp"
-    tools.mkdir()
-    hook = work / "hook.sh"
-    hook.write_text(_hook(result, kernels, packages, _lay_out(work / "layer", guest, packages)))
-    hook.chmod(0o755)
-    argv = [
-        # Should this process be killed, the kernel ends the whole build with it: the first process of a
-        # process namespace takes the others along, and the mounts go with theirs.
-        *("setpriv", "--pdeathsig", "KILL"),
-        *("unshare", "--pid", "--fork", "--kill-child=KILL", "--mount-proc"),
+    layer, scratch = work / "layer", work / "scratch"
+    install_script, customize_script = _lay_out(layer, guest, packages)
+    shutil.copytree(RECIPE, layer / "recipe")
+    create_file(layer, "hook.sh", _hook(layer, scratch, kernels, packages, install_script), 0o755)
+    scratch.mkdir()
+    outputs = [create_file(result, name, "") for name in OUTPUTS]
+    sources = [*release_sources(guest.release, read_host()), *guest.sources]
+    offline = Sandbox(cached=[layer], writable=[scratch], acts_as_root=True, processes=1024,
+                      environment={"TMPDIR": str(scratch), "LC_ALL": "C.UTF-8", "root": str(scratch / "root")})
+    online = replace(
+        offline, shares_network=True, cached=[layer, *(kernel.modules for kernel in kernels)],
+        readable=[path for path in (*_HOST_FILES_FOR_APT, *_local_paths(sources)) if path.exists()],
+        environment={**offline.environment, **{name: os.environ[name] for name in _PROXIES if name in os.environ}})
+    exporting = replace(offline, readable=[Path("/etc/mke2fs.conf")], writable=[scratch, *outputs])
+    stages = _Stages(progress)
+    _run_logged(online, _mmdebstrap(guest, packages, layer / "hook.sh", sources), log, stages)
+    if customize_script:
+        _run_logged(offline, ["sh", "-euc", customize_script], log, stages)
+    _run_logged(exporting, ["sh", "-euc", _export_script(result)], log, stages)
+    for path in outputs:
+        os.chown(path, os.geteuid(), os.getegid())
+        path.chmod(0o444 if path.suffix == ".ext4" else 0o644)
+
+
+def _mmdebstrap(guest: Guest, packages: PackageList, hook: Path, sources: Sequence[str]) -> list[str]:
+    return [
         "mmdebstrap",
         "--variant=minbase",
         "--architectures=amd64",
@@ -121,23 +144,16 @@ def make_rootfs(
         "--dpkgopt=force-unsafe-io",  # what is half done is thrown away
         *[f"--dpkgopt=path-exclude=/usr/share/{d}/*" for d in ("man", "doc", "locale", "info")],
         f"--include={','.join([*packages.install, *sorted(guest.packages)])}",
-        f"--customize-hook={hook} \"$1\"",
+        f"--customize-hook={shlex.quote(str(hook))} \"$1\"",
         guest.release,
         "-",
-        *release_sources(guest.release, read_host()),
-        *guest.sources,
+        *sources,
     ]  # fmt: skip
-    environment = dict(os.environ, TMPDIR=str(tools), LC_ALL="C.UTF-8")
-    # Python programs in the guest start much faster with their bytecode in place.
-    environment.pop("PYTHONDONTWRITEBYTECODE", None)
-    environment["PATH"] = search_path(environment)
-    watch = _Stages(progress)
-    code = _run_logged(argv, environment, log, watch)
-    if code:
-        raise ImageError(_explain(code, watch.last_error, log))
-    for name in ("rootfs.ext4", "vmlinuz", "initrd", "packages.txt"):
-        if not (result / name).is_file():
-            raise ImageError(f"the build of the guest image made no {name}; log: {log}")
+
+
+def _local_paths(sources: Sequence[str]) -> list[Path]:
+    """The repositories and keyrings on this host that lines of a sources.list name."""
+    return [Path(path) for line in sources for path in re.findall(r"\b(?:file:|copy:|signed-by=)/*(/[^\s\]]+)", line)]
 
 
 def _proxy_options() -> list[str]:
@@ -180,52 +196,57 @@ def deb_files(guest: Guest) -> list[Path]:
 
 
 def _lay_out(layer: Path, guest: Guest, packages: PackageList) -> tuple[str, str]:
-    """Puts into the folder ``layer`` what ``guest`` lays over the packages; gives the shell lines that bring it into
-    the new root $root, before the recipe's last step and after it."""
-    (layer / "files").mkdir(parents=True)
-    before, after = [], []
-    own = release_script(guest.release)
-    if own is not None:
-        before += [f'cp {shlex.quote(str(own))} "$root/fenceline-release"',
-                   'chroot "$root" sh /fenceline-release', 'rm "$root/fenceline-release"']
-    debs = deb_files(guest)
-    if debs:
+    """Put what ``guest`` adds to the recipe into the new folder ``layer``.
+
+    Returns:
+        Two shell scripts that work on the new system in $root: one that installs packages, and one that adds the
+        guest's files and runs its commands. Either may be empty.
+    """
+    layer.mkdir()
+    quoted = shlex.quote(str(layer))
+    install, customize = [], []
+    if (script := release_script(guest.release)) is not None:
+        shutil.copy(script, layer / "release")
+        install += [f'cp {quoted}/release "$root/fenceline-release"',
+                    'chroot "$root" sh /fenceline-release', 'rm "$root/fenceline-release"']
+    if debs := deb_files(guest):
         (layer / "debs").mkdir()
         for path in debs:
             shutil.copy(path, layer / "debs")
-            # what the recipe only unpacks is of these then; dpkg would refuse it beside another
-            for name in packages.extract:
-                if path.name.startswith(f"{name}_"):
-                    before += [f'rm -f "$root/fenceline-debs/{name}"_*.deb',
-                               f'mv {shlex.quote(str(layer / "debs" / path.name))} "$root/fenceline-debs/"']
-        before += [f'cp -r {shlex.quote(str(layer / "debs"))} "$root/fenceline-layer"',
-                   'DEBIAN_FRONTEND=noninteractive chroot "$root" sh -c \'exec apt-get -o APT::Sandbox::User=root '
-                   '-y -q --allow-downgrades --no-install-recommends install /fenceline-layer/*.deb\'',
-                   'rm -rf "$root/fenceline-layer"']
+        install.append(f'cp -r {quoted}/debs "$root/fenceline-layer"')
+        # These replace the packages that the recipe only unpacks; dpkg would refuse them beside the others.
+        for name in packages.extract:
+            if any(path.name.startswith(f"{name}_") for path in debs):
+                install += [f'rm -f "$root/fenceline-debs/{name}"_*.deb',
+                            f'mv "$root/fenceline-layer/{name}"_*.deb "$root/fenceline-debs/"']
+        install += ['DEBIAN_FRONTEND=noninteractive chroot "$root" sh -c \'exec apt-get -o APT::Sandbox::User=root '
+                    '-y -q --allow-downgrades --no-install-recommends install /fenceline-layer/*.deb\'',
+                    'rm -rf "$root/fenceline-layer"']
     for name, text in guest.files.items():
-        path = layer / "files" / name.lstrip("/")
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(text)
-        path.chmod(0o755 if text.startswith("#!") else 0o644)
+        create_file(layer / "files", name.lstrip("/"), text, 0o755 if text.startswith("#!") else 0o644)
     if guest.files:
-        after.append(f'cp -r --no-preserve=ownership {shlex.quote(str(layer / "files"))}/. "$root/"')
+        # Unpacked from inside, so that a link in the new system, such as /var/run, leads where it does in the guest.
+        customize.append(f'tar -C {quoted}/files -c . | '
+                         'chroot "$root" tar -x --no-same-owner --no-overwrite-dir --keep-directory-symlink')
     if guest.run:
-        (layer / "run").write_text("\n".join(["set -eux", *guest.run]) + "\n")
-        after += [f'cp {shlex.quote(str(layer / "run"))} "$root/fenceline-run"',
-                  'chroot "$root" sh /fenceline-run', 'rm "$root/fenceline-run"']
-    return "\n".join(before), "\n".join(after)
+        create_file(layer, "run", "\n".join(["set -eux", *guest.run]) + "\n")
+        customize += ["echo 'fenceline: running guest.run'",
+                      'mount --rbind /dev "$root/dev"', 'mount --rbind /proc "$root/proc"',
+                      f'cp {quoted}/run "$root/fenceline-run"',
+                      'chroot "$root" sh /fenceline-run', 'rm "$root/fenceline-run"']
+    return "\n".join(install), "\n".join(customize)
 
 
-def _hook(result: Path, kernels: Sequence[ImageKernel], packages: PackageList, layer: tuple[str, str]) -> str:
-    """The script that mmdebstrap runs on the finished packages; $1 is the new root."""
-    modules = "\n".join(f"cp -r --no-preserve=ownership '{kernel.modules}' \"$root/usr/lib/modules/{kernel.version}\""
-                        for kernel in kernels)
+def _hook(layer: Path, scratch: Path, kernels: Sequence[ImageKernel], packages: PackageList, install: str) -> str:
+    """The script that mmdebstrap runs on the installed packages in $1. It leaves the system in ``scratch``/root."""
+    modules = "\n".join(f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} '
+                        f'"$root/usr/lib/modules/{kernel.version}"' for kernel in kernels)
     return f"""#!/bin/sh
 set -eu
-root=$1
+root=$1 recipe={shlex.quote(str(layer / "recipe"))} scratch={shlex.quote(str(scratch))}
 echo 'fenceline: customizing'
 mkdir -p "$root/usr/lib/fenceline" "$root/usr/lib/modules" "$root/fenceline-debs"
-cp -r --no-preserve=ownership '{RECIPE}/overlay/.' "$root/"
+cp -r --no-preserve=ownership "$recipe/overlay/." "$root/"
 {modules}
 # An "extract" package may be a metapackage (linux-image-amd64): its dependency is meant.
 for name in {" ".join(packages.extract)}; do
@@ -234,32 +255,38 @@ for name in {" ".join(packages.extract)}; do
     chroot "$root" sh -c 'cd /fenceline-debs && exec apt-get -o APT::Sandbox::User=root download "$1"' \\
         download "${{real:-$name}}"
 done
-when=$(sed -n 's/^Date: //p' "$root"/var/lib/apt/lists/*InRelease |
-    while read -r day; do date -d "$day" +%s; done | sort -n | tail -n 1)
-{layer[0]}
+sed -n 's/^Date: //p' "$root"/var/lib/apt/lists/*InRelease |
+    while read -r day; do date -d "$day" +%s; done | sort -n | tail -n 1 >"$scratch/archive-date"
+{install}
 mkdir "$root/fenceline-tools"
-cp '{RECIPE}/prune-modules' '{RECIPE}/make-initrd' '{RECIPE}/customize.sh' "$root/fenceline-tools/"
+cp "$recipe/prune-modules" "$recipe/make-initrd" "$recipe/customize.sh" "$root/fenceline-tools/"
 chroot "$root" sh /fenceline-tools/customize.sh
-{layer[1]}
-mv "$root/fenceline-out-vmlinuz" '{result}/vmlinuz'
-mv "$root/fenceline-out-initrd" '{result}/initrd'
-mv "$root/fenceline-out-packages" '{result}/packages.txt'
 rm -rf "$root/fenceline-tools" "$root/fenceline-debs"
+# mmdebstrap removes its folder when it ends. What it has mounted in there stays behind.
+mkdir "$scratch/root"
+tar -C "$root" --xattrs --xattrs-include='*' --exclude='./dev/*' --exclude='./proc/*' --exclude='./sys/*' -c . |
+    tar -C "$scratch/root" --xattrs --xattrs-include='*' --numeric-owner -xp
+mkdir "$scratch/root/dev/pts" "$scratch/root/dev/shm"
+"""
+
+
+def _export_script(result: Path) -> str:
+    """The script that writes ``OUTPUTS`` in ``result`` from the system in $root, where the owners are still right."""
+    return f"""
+cd {shlex.quote(str(result))}
 echo 'fenceline: writing the file system'
-# mmdebstrap has /proc, /sys and /dev mounted in there; a bind shows the folder without them.
-view='{result.parent}/view'
-mkdir "$view"
-mount --bind "$root" "$view"
-trap 'umount "$view"; rmdir "$view"' EXIT
-find "$view/dev" "$view/proc" "$view/sys" -mindepth 1 ! -type d -delete
+cat "$root/fenceline-out-vmlinuz" >vmlinuz
+cat "$root/fenceline-out-initrd" >initrd
+cat "$root/fenceline-out-packages" >packages.txt
+rm "$root"/fenceline-out-*
 # The newest date of the archive is the image's own: nothing in it is younger.
-find "$view" -newermt "@$when" -print0 | xargs -0r touch -h -d "@$when"
-truncate -s {ROOTFS_SIZE} '{result}/rootfs.ext4'
+when=$(cat "$root/../archive-date")
+find "$root" -newermt "@$when" -print0 | xargs -0r touch -h -d "@$when"
+truncate -s {ROOTFS_SIZE} rootfs.ext4
 E2FSPROGS_FAKE_TIME=$when mkfs.ext4 -q -F -m 0 -N 262144 -L fenceline -U {FS_UUID} \\
     -O ^metadata_csum,^64bit,^resize_inode -J size=16 \\
     -E lazy_itable_init=0,lazy_journal_init=0,packed_meta_blocks=1,hash_seed={FS_UUID} \\
-    -d "$view" '{result}/rootfs.ext4'
-chmod 444 '{result}/rootfs.ext4'
+    -d "$root" rootfs.ext4
 """
 
 
@@ -286,40 +313,31 @@ class _Stages:
         return f"{HOST_CLOCK.now() - self._begun:4.0f} s"
 
 
-def _run_logged(argv: list[str], environment: dict[str, str], log: Path, watch: _Stages) -> int:
-    """Run in a process group of its own, so that an interrupt ends all of it and not just apt."""
-    try:
-        child = subprocess.Popen(
-            argv, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, text=True, errors="replace", start_new_session=True,
-        )  # fmt: skip
-    except OSError as error:
-        raise ImageError(f"can't run {argv[0]}: {error.strerror}") from error
+def _run_logged(sandbox: Sandbox, command: list[str], log: Path, stages: _Stages) -> None:
+    """Run one stage of the build, with its output in ``log``.
+
+    Raises:
+        ImageError: it failed.
+    """
     ended = threading.Event()
 
     def ticker() -> None:
         while not ended.wait(TICK):
-            watch.tick()
+            stages.tick()
 
     threading.Thread(target=ticker, daemon=True).start()
     try:
-        assert child.stdout is not None
-        with log.open("a") as out:
+        with (log.open("a") as out,
+              sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace") as child):
             for line in child.stdout:
                 out.write(line)
                 out.flush()
-                watch.line(line.rstrip())
-        return child.wait()
+                stages.line(line.rstrip())
+            child.wait()
     finally:
         ended.set()
-        if child.poll() is None:
-            _end_group(child)
-
-
-def _end_group(child: subprocess.Popen[str]) -> None:
-    """The processes in the build's namespace die with its first one; the caller removes the folder."""
-    signal_group(child, signal.SIGKILL)
-    child.wait()
+    if child.returncode:
+        raise ImageError(_explain(child.returncode, stages.last_error, log))
 
 
 def _explain(code: int, error: str, log: Path) -> str:
@@ -337,4 +355,4 @@ def _explain(code: int, error: str, log: Path) -> str:
         )
     if "No space left on device" in text:
         return f"can't build the guest image: the disk is full; make room; log: {log}"
-    return f"can't build the guest image: mmdebstrap failed: {tail}; log: {log}"
+    return f"can't build the guest image: {tail}; log: {log}"

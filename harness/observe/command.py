@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import socket
 import subprocess
 
+from fenceline.core.trust import ALLOW_PATH
+from fenceline.host.sandbox import Sandbox
 from fenceline.machines.network import HostNetworks
 from fenceline.machines.process import signal_group
 from fenceline.observe.dialogue import Answer
@@ -17,8 +18,11 @@ _AS_OTHERS = ("nice", "-n", "15")
 
 
 class CommandDialogue:
-    """The shell line ``question``, run on this host inside the fabric, with ADDRESS, PORT and SERVICE in its
-    environment. Its exit status 0 is a good answer; the first word that it prints says which node gave it."""
+    """The shell line ``question``, run in the sandbox inside the fabric.
+
+    It sees the host's programs and the paths of ``--allow-path``. Its environment has ADDRESS, PORT and SERVICE. Exit
+    status 0 is a good answer, and the first word that it prints names the node that answered.
+    """
 
     opening = b""
 
@@ -31,16 +35,17 @@ class CommandDialogue:
         """Runs it in the namespace of ``fabric`` against ``where``; returns what its words come from.
 
         Raises:
+            HostError: this host cannot provide the sandbox.
             OSError: it can't be run.
         """
+        sandbox = Sandbox(readable=[path for path in ALLOW_PATH.paths if path.exists()], shares_network=True,
+                          environment={"ADDRESS": where[0], "PORT": str(where[1]), "SERVICE": self._service})
         ours, theirs = socket.socketpair()
         with theirs, fabric.entered():
             try:
-                self._process = subprocess.Popen(
-                    [*_AS_OTHERS, "sh", "-c", self._question], stdin=subprocess.DEVNULL, stdout=theirs,
-                    stderr=subprocess.DEVNULL, start_new_session=True,
-                    env=os.environ | {"ADDRESS": where[0], "PORT": str(where[1]), "SERVICE": self._service})
-            except OSError:
+                self._process = sandbox.start(["sh", "-c", self._question], _AS_OTHERS, dies_with_caller=True,
+                                              stdout=theirs, stderr=subprocess.DEVNULL)
+            except BaseException:
                 ours.close()
                 raise
         return ours

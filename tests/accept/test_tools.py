@@ -4,7 +4,6 @@ import os
 
 import pytest
 
-from fenceline.accept import tools as module
 from fenceline.accept.budget import budget
 from fenceline.accept.finding import find
 from fenceline.accept.handed import of_sources
@@ -18,7 +17,7 @@ from fenceline.importers.source import Source
 from tests.accept.clusters import COROSYNC, CRM, GFS
 
 TOOLS = find_tools()
-in_image = pytest.mark.skipif(TOOLS is None, reason="no guest image in the cache (fenceline image), or no root")
+in_image = pytest.mark.skipif(TOOLS is None, reason="needs the guest image (fenceline image build) and the sandbox")
 
 
 class Said(Tools):
@@ -135,23 +134,12 @@ def test_a_crmsh_that_makes_nothing_is_no_cib():
 
 
 @in_image
-def test_what_was_said_is_kept_by_its_content(tmp_path, monkeypatch):
-    monkeypatch.setattr(module, "cache_dir", lambda: tmp_path)
-    assert TOOLS.run("cat told; echo new >made", {"told": "hallo\n"}) == {"said": "hallo\n", "made": "new\n"}
-    kept = list((tmp_path / "tools").iterdir())
-    assert len(kept) == 1 and kept[0].stat().st_mode & 0o77 == 0
-    monkeypatch.setattr(TOOLS, "_run", lambda script, files: pytest.fail("asked again"))
-    assert TOOLS.run("cat told; echo new >made", {"told": "hallo\n"})["made"] == "new\n"
+def test_a_script_reads_its_files_and_returns_the_new_ones():
+    assert TOOLS.run("cat given; echo new >made", {"given": "hello\n"}) == {"said": "hello\n", "made": "new\n"}
 
 
-@in_image
-def test_the_image_is_not_written_to_and_nothing_of_the_host_is_seen():
-    said = TOOLS.run("touch /etc/x; ls /proc | grep -c '^[0-9]'; ip link | grep -c mtu; ls /home", {})["said"]
-    assert "Read-only" in said and said.split()[-1] == "1", said
-
-
-def test_an_image_that_can_not_be_mounted_is_an_error(tmp_path):
-    image = type("Image", (), {"key": "none", "rootfs": tmp_path / "none.ext4"})()
+def test_an_image_that_cannot_be_unpacked_is_an_error(tmp_path):
+    image = type("Image", (), {"folder": tmp_path, "rootfs": tmp_path / "none.ext4"})()
     with pytest.raises(ToolsError):
         Tools(image).run("true", {"x": str(os.getpid())})
 

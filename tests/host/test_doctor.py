@@ -44,6 +44,7 @@ class FakeHost(Host):
             "versions": {"pytest": "9.0", "PyYAML": "6.0.3"},
             "without_root": [],
             "many_ids": True,
+            "sandbox": "",
         }
         self.values = values | changes
         FakeHost.last = self
@@ -53,6 +54,9 @@ class FakeHost(Host):
 
     def without_root(self):
         return self.values["without_root"]
+
+    def sandbox_problem(self):
+        return self.values["sandbox"]
 
     def has_many_ids(self):
         return self.values["many_ids"]
@@ -184,7 +188,7 @@ RED = [
     ),
     ("temporary folder", {"free": {"/tmp": 1000}}, "missing", "1.0 GiB needed", "TMPDIR", NONE),
     ("state folder", {"free": {"/state": -1}}, "missing", "can't be written", "FENCELINE_STATE", NONE),
-    ("/dev/shm", {"free": {"/dev/shm": 64 * 2**20}}, "missing", "64 MiB free", "--shm-size", KVM),
+    ("sandbox", {"sandbox": "apt-get install bubblewrap"}, "missing", "refused", "--no-sandbox", NONE),
     ("memory", {"memory": GIB}, "missing", "1.0 GiB available", "end other programs", NONE),
     ("memory", {"memory": 2 * GIB}, "note", "enough for two nodes", "", BOTH),
     ("cores", {"cores": 1}, "note", "one core", "", BOTH),
@@ -230,7 +234,7 @@ def test_every_missing_thing_has_a_way_out():
         image=None,
         memory=0,
         requirements=None,
-        free={p: -1 for p in ("/cache", "/tmp", "/state", "/dev/shm")},
+        free={p: -1 for p in ("/cache", "/tmp", "/state")},
     )
     assert [check for check in examine(worst).checks if check.state is State.MISSING and not check.fix] == []
 

@@ -12,7 +12,6 @@ import itertools
 import os
 import shutil
 import stat
-import sys
 import tempfile
 from dataclasses import replace
 from pathlib import Path
@@ -39,11 +38,14 @@ from tests.fakes import FakeMachine, fake_image
 NODE, NETWORK = "rs-01", "service"
 
 #: Two processes of one group, each of which writes the time to the agent's line; it dies of its panic.
-UML_KERNEL = """#!{python} -S
-import os, sys, time
+UML_KERNEL = """#!/usr/bin/python3 -S
+import os, shutil, socket, sys, threading, time
+shutil.rmtree("rs-01", ignore_errors=True)
+os.mkdir("rs-01")
+mconsole = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+mconsole.bind("rs-01/mconsole")
+threading.Thread(target=lambda: b"sysrq c" in mconsole.recv(4096) and os._exit(1)).start()
 print("B", flush=True)
-with open("{folder}/pid", "w") as file:
-    file.write(str(os.getpid()))
 line = next(int(word.rpartition(":")[2]) for word in sys.argv if word.startswith("ssl0=null,fd:"))
 os.fork()
 while True:
@@ -52,7 +54,7 @@ while True:
 """
 #: Likewise in virtual time: it asks the calendar for a turn every 2 ms, and writes the time of it to its first console,
 #: by vhost-user. It knows no command: it does not panic by itself.
-VIRTUAL_KERNEL = """#!{python} -S
+VIRTUAL_KERNEL = """#!/usr/bin/python3 -S
 import mmap, os, socket, struct, sys, time
 print("B", flush=True)
 if not os.fork():
@@ -97,9 +99,6 @@ while True:
     while message.unpack(calendar.recv(message.size))[0] != 6:
         pass
     words[mine] = 1
-"""
-MCONSOLE = """#!/bin/sh
-kill -9 $(cat {folder}/pid)
 """
 
 #: A boot sector and a sector of set-up, as QEMU takes a kernel that knows no boot protocol (16-bit code, at 0x9020:0):
@@ -251,7 +250,7 @@ def virtual_world():
     made = World(True, clock)
     try:
         (folder / "rootfs.ext4").write_bytes(bytes(2**20))
-        kernel = script(folder / "linux", VIRTUAL_KERNEL.format(python=sys.executable))
+        kernel = script(folder / "linux", VIRTUAL_KERNEL)
         made.driver = VirtualDriver(
             DriverContext(SimpleNamespace(rootfs=folder / "rootfs.ext4"), fabric, journal, made.listen, folder, clock),
             VirtualKernel(kernel, "7.2", "k"))
@@ -265,7 +264,7 @@ def virtual_world():
 
 
 @pytest.fixture(params=["uml", "libvirt", "virtual", "fake"])
-def world(request, tmp_path, monkeypatch):
+def world(request, tmp_path):
     if request.param == "virtual":
         made = request.getfixturevalue("virtual_world")
         yield made
@@ -280,9 +279,9 @@ def world(request, tmp_path, monkeypatch):
         yield made
     elif request.param == "uml":
         fabric = request.getfixturevalue("fabric")
-        script(tmp_path / "bin" / "uml_mconsole", MCONSOLE.format(folder=tmp_path))
-        monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
-        script(tmp_path / "uml" / "linux.uml", UML_KERNEL.format(python=sys.executable, folder=tmp_path))
+        skip_unless("uml_mconsole")
+        (tmp_path / "rootfs.ext4").touch()
+        script(tmp_path / "uml" / "linux.uml", UML_KERNEL)
         image = fake_image(tmp_path, uml_is_seccomp=False)
         made.driver = UmlDriver(DriverContext(image, fabric, fabric._journal, made.listen, tmp_path))
         made.machine = made.driver.create(spec(tmp_path, fabric))

@@ -16,6 +16,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.host.sandbox import Sandbox
 from fenceline.machines import image, rootfs
 from fenceline.machines.image import ImageError, find_image, recipe_key
 from fenceline.machines.kinds import DRIVERS
@@ -241,12 +242,12 @@ def test_an_interrupted_build_ends_its_children(tmp_path):
         raise Stop
 
     watch = rootfs._Stages(stop)
-    pidfile = tmp_path / "pid"
-    script = f"echo $$ >{pidfile}; echo 'I: begun...'; sleep 60"
+    lock = tmp_path / "lock"
+    lock.touch()
+    script = f"flock {lock} sh -c \"echo 'I: begun...'; sleep 60\""
     with pytest.raises(Stop):
-        rootfs._run_logged(["sh", "-c", script], dict(os.environ), tmp_path / "log", watch)
-    with pytest.raises(ProcessLookupError):
-        os.kill(int(pidfile.read_text()), 0)
+        rootfs._run_logged(Sandbox(writable=[lock]), ["sh", "-c", script], tmp_path / "log", watch)
+    assert subprocess.run(["flock", "--nonblock", lock, "true"], check=False).returncode == 0
 
 
 def test_no_kernel_at_all_is_one_clear_message(tmp_path, monkeypatch):
@@ -359,7 +360,7 @@ def test_what_a_guest_has_beside_is_laid_over_the_packages(tmp_path):
     before, after = rootfs._lay_out(layer, guest, read_packages("pacemaker\nextract pacemaker-remote\n"))
     assert_shell(f"{before}\n{after}")
     assert (layer / "files/etc/x").read_text() == "text" and os.access(layer / "files/usr/bin/y", os.X_OK)
-    assert "pacemaker-remote_9_amd64.deb" in before and "/fenceline-layer/*.deb" in before
+    assert 'fenceline-layer/pacemaker-remote"_*.deb' in before and "/fenceline-layer/*.deb" in before
     assert (layer / "run").read_text() == "set -eux\necho 'a b'\n" and "fenceline-run" in after
     assert rootfs._lay_out(tmp_path / "none", Guest(), read_packages("")) == ("", "")
 

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from fenceline.host.sandbox import Sandbox
 from fenceline.machines.libvirt import kvm
 
 SAYS = ["sh", "-c", "echo '[    0.0] Linux version 6.1'; exec sleep 600"]
@@ -16,19 +17,19 @@ DIES = ["sh", "-c", "echo 'failed to initialize kvm: Permission denied'; exit 1"
 
 def test_a_kernel_that_speaks_proves_kvm_at_once():
     begun = time.monotonic()
-    assert kvm.probe(SAYS, 600.0)[0]
+    assert kvm.probe(SAYS, 600.0, Sandbox())[0]
     assert time.monotonic() - begun < 300
 
 
 def test_a_kernel_that_hangs_disproves_it():
-    usable, reason = kvm.probe(HANGS, 1.0)
+    usable, reason = kvm.probe(HANGS, 1.0, Sandbox())
     assert not usable
     assert "Probing EDD... ok" in reason and "hangs" in reason and "1 s" in reason
 
 
 def test_a_qemu_that_ends_disproves_it_without_waiting():
     begun = time.monotonic()
-    usable, reason = kvm.probe(DIES, 600.0)
+    usable, reason = kvm.probe(DIES, 600.0, Sandbox())
     assert not usable
     assert "QEMU fails" in reason and "Permission denied" in reason
     assert time.monotonic() - begun < 300
@@ -44,7 +45,7 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setattr(kvm, "DEVICE", tmp_path / "boot_id")
     monkeypatch.setattr(kvm.shutil, "which", lambda _name: str(tmp_path / "qemu"))
     asked = []
-    monkeypatch.setattr(kvm, "probe", lambda command, limit: (asked.append(command), (False, "it hangs"))[1])
+    monkeypatch.setattr(kvm, "probe", lambda command, *_: (asked.append(command), (False, "it hangs"))[1])
     return SimpleNamespace(folder=tmp_path, asked=asked, image=SimpleNamespace(
         qemu_kernel=tmp_path / "vmlinuz", boots_itself=False))
 

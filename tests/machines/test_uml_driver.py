@@ -1,4 +1,8 @@
-"""The UML driver, with a script in place of the kernel: it needs neither root nor an image."""
+"""The UML driver, with a script in place of the kernel: it needs neither root nor an image.
+
+The scripts reach into the test's folder and processes, so they run without the sandbox. test_contract.py runs the
+driver with it.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,7 @@ import pytest
 
 from fenceline.cluster.guests import versions_in
 from fenceline.core.errors import HostError, MachineError
+from fenceline.core.trust import NO_SANDBOX
 from fenceline.guest.seed import Seed
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.machines import process
@@ -49,7 +54,8 @@ class Fabric:
 
 
 @pytest.fixture
-def world(tmp_path):
+def world(tmp_path, monkeypatch):
+    monkeypatch.setenv(NO_SANDBOX.variable, "1")
     kernel = tmp_path / "uml" / "linux.uml"
     kernel.parent.mkdir()
     kernel.write_text(KERNEL)
@@ -282,7 +288,7 @@ exec {folder}/reset
     ("watchdog: watchdog1: watchdog did not stop!\nsysrq: Resetting", "sysrq")])
 def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, world, tmp_path, words, why):
     machine.spec.console.write_text("softdog: Initiating system reboot\n")  # of an earlier life
-    world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words=words, folder=machine.spec.folder))
+    world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words=words, folder=tmp_path))
     machine.start()
     eventually(lambda: len(world.events) == 3)
     assert told(world) == [("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
@@ -305,7 +311,7 @@ def test_the_kernel_would_execute_what_tells_that_it_resets(machine, world):
     machine.start()
     pid = running_entry(world).undo["pid"]
     eventually(lambda: Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[1:3] == [b"-f", b"/dev/null"])
-    assert Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[0].decode() == f"{machine.spec.folder}/reset"
+    assert Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[0].decode() == f"{world.context.folder}/reset"
 
 
 def test_a_kernel_that_is_not_there(machine, world):
@@ -354,7 +360,7 @@ def test_a_panic_that_does_not_come(machine, world, mconsole, monkeypatch):
 
 def test_without_uml_mconsole_the_host_is_to_blame(machine, monkeypatch, tmp_path):
     machine.start()
-    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("fenceline.machines.uml.driver.search_path", lambda: str(tmp_path))
     with pytest.raises(HostError, match="uml_mconsole is not installed"):
         machine.panic()
 

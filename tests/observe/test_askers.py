@@ -100,7 +100,7 @@ def test_a_connection_is_an_answer(log, loop):
     ("echo nobody", True, None, None),
     ("echo no, thanks; exit 3", False, None, "the command ended with 3: no, thanks"),
     ("sleep 30", False, None, "connected, but no answer within 1 s"),
-    ("exec >&-; sleep 30", False, None, "the command closed its output, and goes on")])
+    ("exec >&-; sleep 30", False, None, "connected, but no answer within 1 s")])
 def test_a_command_asks(log, loop, line, ok, node, error):
     service = Thing(vip=Thing(address="127.0.0.1"), port=7, protocol="command", question=line,
                     asked_every=None, active="one",

@@ -25,6 +25,7 @@ from fenceline.journal.journal import Journal
 from fenceline.machines import process
 from fenceline.machines.console import file_end
 from fenceline.machines.fabric import Fabric
+from fenceline.machines.libvirt.sandboxed import ensure_wrapper
 
 #: What each program comes from.
 PACKAGES = {"libvirtd": "libvirt-daemon", "qemu-system-x86_64": "qemu-system-x86", "qemu-img": "qemu-utils"}
@@ -107,6 +108,8 @@ class Libvirtd:
         self._entries: list[int] = []
         self._mounts = ""
         self._log = folder / "libvirtd.log"
+        #: What its domains name as their emulator; known after ``start``.
+        self.emulator: Path | None = None
 
     @property
     def uri(self) -> str:
@@ -124,6 +127,7 @@ class Libvirtd:
             raise HostError(f"{self.folder} is too long a path for a Unix socket: set TMPDIR to a shorter one")
         self._entries.append(self._journal.begin("folder", path=str(self.folder)))
         cache = self._make_files()
+        self.emulator = ensure_wrapper(Path(shutil.which("qemu-system-x86_64", path=search_path())), cache)
         # libvirt takes a QEMU for alive until it is reaped, and gives its name to no other before
         process.adopt_orphans()
         with self._log.open("ab") as log:
@@ -147,7 +151,7 @@ class Libvirtd:
         adopted them.
         """
         with process.reaping("qemu-system-x86_64"):
-            connection.getDomainCapabilities(None, "x86_64", None, kind)
+            connection.getDomainCapabilities(str(self.emulator), "x86_64", None, kind)
 
     def _make_files(self) -> Path:
         for name in ("run", "lib", "log", "etc"):
@@ -173,7 +177,7 @@ class Libvirtd:
             HOST_CLOCK.sleep(0.01)
 
     def qemu_pid(self, domain: str) -> int:
-        """The pid of the QEMU process that runs ``domain``.
+        """The pid of the process that libvirt started for ``domain``: the launcher, which leads QEMU's group.
 
         Raises:
             MachineError: it has none.

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import xml.etree.ElementTree as ET
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
@@ -17,13 +18,15 @@ Hypervisor = Literal["kvm", "qemu", "test"]
 #: a node that panicked dead; ``net.ifnames=0`` keeps eth0, eth1, ... in the order of the cards.
 KERNEL_ARGUMENTS = ("root=/dev/vda", "rootfstype=ext4", "rw", "console=ttyS0", "net.ifnames=0", "panic=0",
                     "unknown_nmi_panic", "mitigations=off", "quiet")
+#: The XML namespace for settings of QEMU itself (libvirt.org/drvqemu.html).
+_QEMU = "{http://libvirt.org/schemas/domain/qemu/1.0}"
 
 
 @dataclass(frozen=True, slots=True)
 class DomainSettings:
     """What a domain needs besides its ``MachineSpec``. Without a ``kernel`` its disk boots by itself. ``agent`` is the
     FIFO that the guest's second serial port (/dev/ttyS1) is written to; ``unplugged`` the networks whose cable is out
-    when the machine starts."""
+    when the machine starts; ``environment`` is added to the emulator's."""
 
     name: str
     uuid: str
@@ -34,6 +37,7 @@ class DomainSettings:
     agent: Path
     emulator: str = "/usr/bin/qemu-system-x86_64"
     unplugged: frozenset[str] = frozenset()
+    environment: Mapping[str, str] = field(default_factory=dict)
 
 
 def domain_xml(spec: MachineSpec, settings: DomainSettings) -> str:
@@ -64,6 +68,8 @@ def domain_xml(spec: MachineSpec, settings: DomainSettings) -> str:
     _serial_file(devices, 1, settings.agent)
     if settings.hypervisor != "test":
         _rest(devices)
+    for name, value in settings.environment.items():
+        ET.SubElement(ET.SubElement(domain, f"{_QEMU}commandline"), f"{_QEMU}env", name=name, value=value)
     return ET.tostring(domain, encoding="unicode")
 
 

@@ -13,14 +13,14 @@ import json
 import os
 import selectors
 import shutil
-import signal
 import subprocess
 from pathlib import Path
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.places import cache_dir
+from fenceline.core.trust import NO_SANDBOX
+from fenceline.host.sandbox import Sandbox, sandbox_problem
 from fenceline.machines.image import GuestImage
-from fenceline.machines.process import signal_child
 
 EMULATOR = "qemu-system-x86_64"
 #: Seconds that the kernel may take to its first line; a second where KVM works.
@@ -42,11 +42,14 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
     emulator = shutil.which(EMULATOR)
     if emulator is None:
         return False, f"{EMULATOR} is not installed: apt-get install qemu-system-x86"
+    if sandbox_problem() and not NO_SANDBOX.is_given:
+        return False, "it cannot be tried without the sandbox"
     answer = cache_dir() / "kvm" / f"{_key(image.qemu_kernel, Path(emulator))}.json"
     with contextlib.suppress(OSError, ValueError, KeyError):
         known = json.loads(answer.read_text())
         return bool(known["usable"]), str(known["reason"])
-    usable, reason = probe([emulator, *_arguments(image.qemu_kernel)], PROBE_LIMIT)
+    usable, reason = probe([emulator, *_arguments(image.qemu_kernel)], PROBE_LIMIT,
+                           Sandbox(cached=[image.qemu_kernel], devices=[DEVICE]))
     with contextlib.suppress(OSError):  # an answer that can't be kept is asked for again
         answer.parent.mkdir(parents=True, exist_ok=True)
         for old in answer.parent.glob("*.json"):  # of earlier boots
@@ -69,14 +72,11 @@ def _arguments(kernel: Path) -> list[str]:
             "-serial", "stdio"]
 
 
-def probe(command: list[str], limit: float) -> tuple[bool, str]:
-    """Runs ``command`` for at most ``limit`` seconds; whether a kernel's first line came, and why (not)."""
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, start_new_session=True) as child:
-        try:
-            seen, has_ended = _read_until(child.stdout.fileno(), _FIRST_LINE, HOST_CLOCK.now() + limit)
-        finally:
-            signal_child(child, signal.SIGKILL)
+def probe(command: list[str], limit: float, sandbox: Sandbox) -> tuple[bool, str]:
+    """Runs ``command`` in ``sandbox`` for at most ``limit`` seconds; whether a kernel's first line came, and why
+    (not)."""
+    with sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
+        seen, has_ended = _read_until(child.stdout.fileno(), _FIRST_LINE, HOST_CLOCK.now() + limit)
     if _FIRST_LINE in seen:
         return True, "KVM booted the guest image's kernel"
     last = seen.decode(errors="replace").strip().splitlines()[-1:]

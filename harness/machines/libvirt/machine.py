@@ -9,17 +9,20 @@ import shutil
 import threading
 import uuid
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 
 import libvirt
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.wait import Deadline
+from fenceline.host.sandbox import Sandbox, program_pid
 from fenceline.machines import process
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import FileTail, why_ended
 from fenceline.machines.image import GuestImage
 from fenceline.machines.libvirt.domain import DomainSettings, domain_xml, interface_xml, is_plugged
+from fenceline.machines.libvirt.kvm import DEVICE
 from fenceline.machines.libvirt.run import (
     STOP_LIMIT,
     Boot,
@@ -28,6 +31,7 @@ from fenceline.machines.libvirt.run import (
     machine_errors,
     make_overlay,
 )
+from fenceline.machines.libvirt.sandboxed import LAUNCHER_VARIABLE, write_launcher
 from fenceline.machines.protocol import AgentStream, FileStream, MachineSpec, Nic
 
 _PANIC_LIMIT = 10.0  # seconds, times the driver's slowdown
@@ -51,6 +55,7 @@ class LibvirtMachine(MachineBase):
         self.uuid = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{self.domain_name}.fenceline"))
         self.overlay = spec.folder / "root.qcow2"
         self._agent = spec.folder / "agent"
+        self._launcher = spec.folder / "launcher"
 
     def xml(self) -> str:
         """The domain as the next ``start`` will make it."""
@@ -58,11 +63,22 @@ class LibvirtMachine(MachineBase):
         return domain_xml(self.spec, DomainSettings(
             name=self.domain_name, uuid=self.uuid, hypervisor=self.host.kind, kernel=image.qemu_kernel,
             initrd=image.qemu_initrd, overlay=self.overlay, agent=self._agent, emulator=self._emulator(),
-            unplugged=frozenset(self._unplugged)))
+            unplugged=frozenset(self._unplugged),
+            environment={LAUNCHER_VARIABLE: str(self._launcher)} if self.host.daemon else {}))
 
-    @staticmethod
-    def _emulator() -> str:
+    def _emulator(self) -> str:
+        # the user's own libvirt confines QEMU as it is configured to
+        if self.host.daemon is not None:
+            return str(self.host.daemon.emulator)
         return shutil.which("qemu-system-x86_64") or "/usr/bin/qemu-system-x86_64"
+
+    def _access(self) -> Sandbox:
+        """The files that QEMU opens by itself. libvirt opens the taps and the serial lines for it."""
+        image = self.image
+        system = Sandbox(readable=[image.rootfs]) if image.boots_itself else Sandbox(
+            cached=[base_image(image.rootfs), *filter(None, [image.qemu_kernel, image.qemu_initrd])])
+        return replace(system, writable=[self.overlay, self.spec.seed, *self.spec.disks],
+                       devices=[DEVICE] if self.host.kind == "kvm" else [])
 
     # -- start and stop ------------------------------------------------------------------------------------
 
@@ -71,6 +87,8 @@ class LibvirtMachine(MachineBase):
             image = self.image
             base = image.rootfs if image.boots_itself else base_image(image.rootfs)
             make_overlay(self.overlay, base, image.facts["format"] if image.boots_itself else "raw")
+        if self.host.daemon is not None:
+            write_launcher(self._launcher, self.spec.memory, self._access())
         self._open_agent()
         with self._launch_errors(f"{self.name} does not start"):
             self.launch(lambda: self.host.connection.createXML(self.xml(), self._start_flags))
@@ -123,10 +141,11 @@ class LibvirtMachine(MachineBase):
             raise
         self.run = self.last = run
         if host.daemon is not None:
-            run.pid = host.daemon.qemu_pid(self.domain_name)
+            launcher = host.daemon.qemu_pid(self.domain_name)
+            run.pid = program_pid(launcher)
             run.started = process.start_time(run.pid)
             entries.append(journal.begin("process", pid=run.pid, start_time=run.started, group=False))
-            threading.Thread(target=self._watch, args=(run,), name=f"qemu-{self.name}", daemon=True).start()
+            threading.Thread(target=self._watch, args=(run, launcher), name=f"qemu-{self.name}", daemon=True).start()
 
     def _created(self, create: Callable[[], libvirt.virDomain]) -> libvirt.virDomain:
         """What ``create`` makes, as soon as libvirt has given the name free: it tells of an end a little earlier."""
@@ -139,9 +158,9 @@ class LibvirtMachine(MachineBase):
                     raise
             HOST_CLOCK.sleep(0.01)
 
-    def _watch(self, run: Boot) -> None:
-        """Tells of a QEMU that ended by itself, sooner than libvirt does."""
-        while not process.wait_exit(run.pid, 3600, reap=True):
+    def _watch(self, run: Boot, launcher: int) -> None:
+        """Tells of a QEMU that ended by itself, sooner than libvirt does. Its ``launcher`` ends with it."""
+        while not process.wait_exit(launcher, 3600, reap=True):
             pass
         self.ended_by_itself(run, "crash", self.context.clock.now_ns())
 
@@ -285,6 +304,7 @@ class LibvirtMachine(MachineBase):
             self.power_off()
             self.close_agent()
             self._agent.unlink(missing_ok=True)
+            self._launcher.unlink(missing_ok=True)
             self.overlay.unlink(missing_ok=True)
             with contextlib.suppress(OSError):  # what others put there is theirs
                 self.spec.folder.rmdir()

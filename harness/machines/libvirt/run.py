@@ -13,6 +13,7 @@ from pathlib import Path
 import libvirt
 
 from fenceline.core.errors import HostError, MachineError
+from fenceline.host.sandbox import Sandbox, sandbox_user_id
 from fenceline.machines.console import FileTail
 from fenceline.machines.libvirt.daemon import Libvirtd
 from fenceline.machines.libvirt.domain import Hypervisor
@@ -70,6 +71,7 @@ def base_image(rootfs: Path) -> Path:
         draft = copy.with_name(f"{copy.name}.{os.getpid()}.{threading.get_ident()}")
         try:
             copy_file(rootfs, draft)
+            draft.chmod(0o444)  # whatever the umask: QEMU runs as another user
             draft.replace(copy)
         finally:
             draft.unlink(missing_ok=True)
@@ -105,5 +107,17 @@ def make_overlay(overlay: Path, rootfs: Path, form: str = "raw") -> None:
     Raises:
         HostError: qemu-img can't make it.
     """
-    run_tool(["qemu-img", "create", "-q", "-f", "qcow2", "-F", form, "-b", str(rootfs), str(overlay)],
-             f"can't make the disk {overlay}")
+    overlay.touch()
+    # qemu-img parses the base, which may be somebody's own disk
+    sandbox = Sandbox(readable=[rootfs], writable=[overlay])
+    try:
+        done = sandbox.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", form, "-b", str(rootfs), str(overlay)],
+                           timeout_s=600)
+        problem = done.stdout.strip() if done.returncode else None
+    except subprocess.TimeoutExpired as error:
+        problem = str(error)
+    if problem is not None:
+        overlay.unlink()
+        remedy = (f"; QEMU runs as the user {sandbox_user_id()}: setfacl -m u:{sandbox_user_id()}:r {rootfs}"
+                  if "Permission denied" in problem else "")
+        raise HostError(f"can't make the disk {overlay}: {problem}{remedy}")

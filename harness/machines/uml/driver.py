@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shutil
 import signal
 import subprocess
 import threading
+from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
+from fenceline.core.places import search_path
 from fenceline.guest.base import seed_built_in
 from fenceline.guest.seed import Seed
+from fenceline.host.sandbox import Sandbox
 from fenceline.machines import process
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import FileTail
 from fenceline.machines.image import GuestImage
+from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.protocol import AgentStream, DriverContext, FileStream, MachineSpec
-from fenceline.machines.resets import telling_of_resets
 from fenceline.machines.uml.kernel import is_own_wanted, kernel_for, settle
 
 #: To measure it takes a kernel up to 0.2 s, and tells how busy the host was. It is for ``udelay``, on which no device
@@ -35,7 +39,8 @@ class UmlMachine(MachineBase):
         self._stream: int | None = None
         self._said: FileTail | None = None
         self._written = spec.folder / "root.cow"  # over the image; UML makes it
-        self._exec = telling_of_resets(spec.folder)
+        # not in the machine's folder: the guest could replace it with a link there, which the next start would follow
+        self._reset_script = write_reset_script(context.folder)
 
     def command(self, agent_pipe: int) -> list[str]:
         """The command line of the kernel; ``agent_pipe`` is the file descriptor of the agent's serial line."""
@@ -51,6 +56,13 @@ class UmlMachine(MachineBase):
                 f"umid={self.name}", f"uml_dir={spec.folder}", *cards,
                 "net.ifnames=0", "panic=0", f"lpj={_LOOPS_PER_JIFFY}"]
 
+    def _access(self) -> Sandbox:
+        """The machine's folder and disks, and the fabric, where its taps are."""
+        spec = self.spec
+        return Sandbox(cached=[self.image.rootfs], writable=[spec.folder, spec.seed, *spec.disks],
+                       devices=[Path("/dev/net/tun")], shares_network=True, workdir=spec.folder,
+                       environment={"HOME": str(spec.folder)})
+
     def _start(self) -> None:
         kernel = kernel_for(self.image).binary
         if not os.access(kernel, os.X_OK):
@@ -64,17 +76,15 @@ class UmlMachine(MachineBase):
         try:
             with self.spec.console.open("ab") as console:
                 self._said = FileTail(self.spec.console)
-                words = [*self._exec, *self.command(write_end)]
                 stamp = self.context.clock.now_ns()
                 # a fencing device starts us from a thread of the observers', which goes before all others; and of a
                 # kernel and its programs one runs at a time. A storage host starts few, and takes whichever CPU is free
                 cpu = contextlib.nullcontext() if self.spec.is_storage_host else process.on_one_cpu()
                 with process.ordinary_priority(), cpu:
-                    self._process = subprocess.Popen(
-                        self.context.fabric.command(words), stdin=subprocess.DEVNULL, stdout=console,
-                        stderr=subprocess.STDOUT, start_new_session=True, pass_fds=(write_end,),
-                        cwd=self.spec.folder, env={"PATH": os.environ.get("PATH", ""), "TMPDIR": "/dev/shm",
-                                                   "HOME": str(self.spec.folder)})
+                    self._process = start_kernel(
+                        self.command(write_end), self._reset_script, self.spec.memory, self._access(),
+                        prefix=self.context.fabric.command([]), stdout=console, stderr=subprocess.STDOUT,
+                        pass_fds=(write_end,))
         except OSError as error:
             os.close(read_end)
             raise HostError(f"can't start {kernel}: {error.strerror}") from error
@@ -134,15 +144,15 @@ class UmlMachine(MachineBase):
             self._ended("panic", self._cut())
 
     def _sysrq(self, letter: str) -> str:
-        socket = str(self.spec.folder / self.name / "mconsole")
+        if not shutil.which("uml_mconsole", path=search_path()):
+            raise HostError("uml_mconsole is not installed: `fenceline doctor` says what installs it")
+        socket = self.spec.folder / self.name / "mconsole"
         try:
-            done = subprocess.run(["uml_mconsole", socket, "sysrq", letter], capture_output=True, text=True,
-                                  timeout=3, check=False)
-        except FileNotFoundError as error:
-            raise HostError("uml_mconsole is not installed: `fenceline doctor` says what installs it") from error
+            # in the sandbox: the guest may have replaced the socket with a link to one of the host's
+            done = Sandbox(readable=[self.spec.folder]).run(["uml_mconsole", str(socket), "sysrq", letter], timeout_s=3)
         except subprocess.TimeoutExpired:
             return ""
-        return (done.stderr or done.stdout).strip()
+        return done.stdout.strip()
 
     def processes(self) -> tuple[int, ...]:
         started = self._process

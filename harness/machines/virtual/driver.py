@@ -68,8 +68,8 @@ class VirtualMachine(MachineBase):
 
     @property
     def pid(self) -> int | None:
-        """Of its kernel, which leads the group of all its processes; None while it is off."""
-        return self._kernel.pid
+        """Its kernel's process on the host; None while it is off."""
+        return self._kernel.kernel_pid
 
     def disk(self, number: int) -> Disk:
         """Its disk ``number``, from 0: root, seed, and what follows."""

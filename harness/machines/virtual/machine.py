@@ -9,8 +9,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
+from fenceline.host.sandbox import Sandbox, program_pid
 from fenceline.machines import process
-from fenceline.machines.resets import telling_of_resets
+from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.disk import Disk
 from fenceline.machines.virtual.nic import NetworkCard
@@ -38,7 +39,7 @@ class Kernel:
         for device in self.devices:
             device.plug_into(number)
         folder.mkdir(parents=True, exist_ok=True)
-        self._exec = telling_of_resets(folder)
+        self._reset_script = write_reset_script(folder)
 
     def command(self) -> list[str]:
         """The command line of the kernel. It is part of what the guest's random numbers come from: nothing may be in
@@ -55,8 +56,13 @@ class Kernel:
 
     @property
     def pid(self) -> int | None:
-        """Of the kernel's process, which leads a group; None while the power is off."""
+        """The leader of the process group that the kernel is in; None while the power is off."""
         return None if self._process is None else self._process.pid
+
+    @property
+    def kernel_pid(self) -> int | None:
+        """The kernel's own process, for a debugger; None while the power is off."""
+        return None if self._process is None else program_pid(self._process.pid)
 
     def power_on(self, environment: dict[str, str], ended: Callable[[], None]) -> None:
         """Starts the kernel and lets it run to its first wait. ``ended`` is called when it ends by itself: in the
@@ -66,14 +72,16 @@ class Kernel:
             HostError: the kernel can't be started.
             MachineError: it ended at once, or never gave the right to run back.
         """
+        # The guest writes nothing on the host: its folder is in memory, with only the sockets of its devices in it.
+        access = Sandbox(cached=[Path(environment["LD_PRELOAD"])] if "LD_PRELOAD" in environment else [],
+                         scratch=[self.folder], workdir=self.folder, environment={"HOME": ".", **environment},
+                         writable=[self.calendar.path, *(device.path for device in self.devices)])
         try:
             with self.console.open("ab") as console, process.ordinary_priority(), self.calendar.cpus.of(self.number):
                 # a group, but no session, of its own: the host's scheduler shares a CPU among sessions, and whoever has
                 # the turn in this world would wait for those that wait for it
-                self._process = subprocess.Popen(
-                    [*self._exec, *self.command()], stdin=subprocess.DEVNULL, stdout=console,
-                    stderr=subprocess.STDOUT, process_group=0, cwd=self.folder,
-                    env={"PATH": os.environ.get("PATH", ""), "TMPDIR": "/dev/shm", "HOME": ".", **environment})
+                self._process = start_kernel(self.command(), self._reset_script, self.memory, access, stdout=console,
+                                             stderr=subprocess.STDOUT, process_group=0)
         except OSError as error:
             raise HostError(f"can't start {self.binary}: {error.strerror}") from error
         started = self._process
@@ -83,7 +91,8 @@ class Kernel:
             ended()
         self.place = self.calendar.start(self.number, self.name, gone, lambda: started.poll() is None, self.slowness)
         # under seccomp each address space of the guest is a child of the kernel's process
-        self.place.processes = lambda: [started.pid, *process.children(started.pid)]
+        kernel = program_pid(started.pid)
+        self.place.processes = lambda: [kernel, *process.children(kernel)]
         if not self.place.is_alive:
             self.place = None
 

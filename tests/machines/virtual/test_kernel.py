@@ -221,7 +221,7 @@ END
 """
     world = World(folder / "a", script)
     try:
-        memory = max(Path(f"/proc/{world.kernels[0].pid}/fd").iterdir(), key=lambda path: path.stat().st_size)
+        memory = max(Path(f"/proc/{world.kernels[0].kernel_pid}/fd").iterdir(), key=lambda path: path.stat().st_size)
         world.until("before", 30)
         before = memory.stat().st_blocks * 512
         world.until("locked", 30)

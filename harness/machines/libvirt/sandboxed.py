@@ -1,0 +1,64 @@
+"""Makes the private libvirtd run each QEMU in the sandbox.
+
+libvirt keeps what it learned about an emulator by the emulator's path, and learning takes seconds. So all domains name
+one wrapper as their emulator, and each names its own launcher in an environment variable.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+from fenceline.core.paths import create_file
+from fenceline.host.sandbox import GIB, Sandbox
+
+LAUNCHER_VARIABLE = "FENCELINE_LAUNCHER"
+#: libvirt keeps a folder for each domain here. It is QEMU's HOME, and has a key that QEMU reads at its start.
+_DOMAIN_FOLDERS = Path("/var/lib/libvirt/qemu")
+#: Beside the guest's memory: the code cache of emulation takes 1 GiB, and each thread has a stack.
+_OWN_MEMORY_BYTES = 4 * GIB
+
+_WRAPPER = f"""\
+#!/bin/sh
+# Without a launcher, libvirt only asks QEMU for its features: there is no guest and no disk.
+exec ${{{{{LAUNCHER_VARIABLE}:+"${LAUNCHER_VARIABLE}"}}}} {{qemu}} "$@"
+"""
+# libvirt signals only the process that it started. timeout(1) passes the signal on to its whole process group.
+_LAUNCHER = """\
+#!/bin/sh
+chmod a+rX "$HOME/.." "$HOME" "$HOME/master-key.aes"
+exec timeout 0 {sandbox} "$@"
+"""
+
+
+def ensure_wrapper(qemu: Path, folder: Path) -> Path:
+    """Return the wrapper for the emulator ``qemu``, and create it in ``folder`` unless it is there.
+
+    An upgraded QEMU gets another wrapper, so that libvirt asks for its features again.
+    """
+    text = _WRAPPER.format(qemu=shlex.quote(str(qemu)))
+    key = hashlib.sha256(f"{text}{qemu.stat().st_ctime_ns}".encode()).hexdigest()[:16]
+    wrapper = folder / f"qemu-{key}"
+    if not wrapper.is_file() or wrapper.read_text() != text:
+        create_file(folder, f"{wrapper.name}.{os.getpid()}", text, 0o755).replace(wrapper)
+    return wrapper
+
+
+def write_launcher(path: Path, memory_bytes: int, access: Sandbox) -> None:
+    """Write the launcher of a guest with ``memory_bytes`` that needs the files and devices of ``access``.
+
+    Raises:
+        HostError: If this host cannot provide the sandbox.
+    """
+    sandbox = replace(
+        access, readable=[*access.readable, _DOMAIN_FOLDERS], environment={"MALLOC_ARENA_MAX": "2"},
+        memory_bytes=memory_bytes + _OWN_MEMORY_BYTES,
+        # `fenceline reap` finds leftover processes by the fabric's namespace.
+        shares_network=True,
+        # libvirt asks QEMU for the ids of its CPU threads, and then changes the host's threads with those ids.
+        shares_pids=True)
+    path.unlink(missing_ok=True)
+    create_file(path.parent, path.name, _LAUNCHER.format(sandbox=shlex.join(sandbox.command_prefix())), 0o700)

@@ -1,0 +1,67 @@
+"""Root in a guest of each driver cannot read or write a host file outside the machine's folder."""
+
+from __future__ import annotations
+
+import contextlib
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from fenceline.cluster.cluster import Cluster, ClusterOptions
+from fenceline.machines.drivers import make_clock
+from fenceline.machines.image import find_image
+from fenceline.machines.virtual.build import find_kernel
+from fenceline.model.load import load_changed
+from fenceline.observe.log import EventLog
+from tests.fabrics import skip_unless
+from tests.machines.test_contract import libvirt_world, spec  # noqa: F401 - the first is a fixture
+
+
+@contextlib.contextmanager
+def booted(driver: str, folder: Path) -> Iterator[Cluster]:
+    """The machines of web-iscsi, without their cluster software."""
+    topology = load_changed("web-iscsi", (), {"stack": {"start": "never"}}, "the test")
+    log = EventLog(folder / "events.jsonl", make_clock(driver, seed=1))
+    cluster = Cluster(topology, log, folder / "consoles", ClusterOptions(driver))
+    try:
+        cluster.up()
+        yield cluster
+    finally:
+        cluster.down()
+        log.close()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(find_image() is None, reason="needs the guest image (fenceline image build)")
+@pytest.mark.parametrize("driver", ["uml", pytest.param("virtual", marks=pytest.mark.skipif(
+    find_kernel() is None, reason="needs the virtual machines' kernel (fenceline kernel build)"))])
+def test_hostfs_shows_only_the_sandbox(driver, markers, tmp_path):
+    """hostfs has exactly the rights of the kernel's process, and so has a module that the guest loads."""
+    skip_unless("ip", "nft")
+    with booted(driver, tmp_path) as cluster:
+        guest = cluster.session("rs-01")
+        guest.run("modprobe hostfs; mkdir /host && mount -t hostfs -o / none /host && test -e /host/usr/bin/sh")
+        markers.assert_untouched(guest.run(f"bash -c {shlex.quote(markers.attack('/host'))}").out)
+        visible = guest.run(f"ls /host{cluster.folder}").out.split()
+    assert "rs-01" in visible and not {"id_ed25519", "rs-02", "rs-02.seed", "topology.yaml"} & set(visible)
+    assert not cluster.folder.exists()
+
+
+def test_a_guest_that_took_qemu_over_finds_no_host_file(libvirt_world, markers, tmp_path):  # noqa: F811
+    """QEMU's monitor stands for the guest that broke out: it opens any file with QEMU's rights."""
+    import libvirt_qemu
+    libvirt_world.listen = lambda *event: None
+    machine = libvirt_world.driver.create(spec(tmp_path, libvirt_world.fabric))
+    machine.start()
+
+    def monitor(command: str) -> str:
+        return libvirt_qemu.qemuMonitorCommand(machine.run.domain, command,
+                                               libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP)
+    answers = [monitor(f"drive_add 0 if=none,format=raw,readonly=on,file={markers.secret}"),
+               monitor(f'pmemsave 0 16 "{markers.secret}"')]
+    status = Path(f"/proc/{machine.processes()[0]}/status").read_text()
+    assert all("No such file" in answer for answer in answers), answers
+    assert "Name:\tqemu" in status and "Uid:\t0\t" not in status and "CapPrm:\t0000000000000000" in status
+    markers.assert_untouched("attack-is-over")
