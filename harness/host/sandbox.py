@@ -32,8 +32,11 @@ GIB = 2**30
 PROGRAMS = {"bwrap": "bubblewrap", "setpriv": "util-linux", "unshare": "util-linux", "nsenter": "util-linux",
             "prlimit": "util-linux", "choom": "util-linux"}
 
-_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_PROGRAM_FOLDERS = ("usr", "bin", "sbin", "lib", "lib64", "etc/alternatives", "etc/ld.so.cache")
+_PATH = "/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin"
+#: Not all of /usr: /usr/src and /usr/local/etc hold people's projects and settings.
+_PROGRAM_FOLDERS = ("bin", "sbin", "lib", "lib64", "usr/bin", "usr/sbin", "usr/lib", "usr/lib64", "usr/libexec",
+                    "usr/share", "usr/local/bin", "usr/local/lib")
+_HOST_SETTINGS = ("etc/alternatives", "etc/ld.so.cache")
 _DEVICES = tuple(Path("/dev", name) for name in ("null", "zero", "full", "random", "urandom"))
 _LINKS = {"/dev/fd": "/proc/self/fd", "/dev/stdin": "fd/0", "/dev/stdout": "fd/1", "/dev/stderr": "fd/2"}
 #: The range that systemd sets aside for the files of foreign operating system images (systemd.io/UIDS-GIDS).
@@ -59,7 +62,7 @@ class Sandbox:
         scratch: Empty folders in memory, beside /tmp and /dev/shm.
         environment: All variables but PATH. Nothing is inherited.
         workdir: The working directory.
-        system: The root folder whose /usr the program sees: the host's, or an unpacked guest image, with its /etc.
+        system: The root folder whose programs it sees: the host's, or an unpacked guest image, with its /etc.
         memory_bytes: The limit on the address space of each process, and on each folder in memory.
         processes: The limit on processes and threads together.
         shares_network: Whether the program stays in the caller's network namespace. Otherwise it has only loopback.
@@ -164,8 +167,8 @@ class Sandbox:
         return arguments
 
     def _mounts(self) -> list[str]:
-        arguments = ["--tmpfs", "/dev", "--dir", "/etc"]
-        for name in _PROGRAM_FOLDERS if self.system == Path("/") else (*_PROGRAM_FOLDERS[:5], "etc"):
+        arguments = ["--tmpfs", "/dev", "--dir", "/etc", "--dir", "/usr/local"]
+        for name in (*_PROGRAM_FOLDERS, *(_HOST_SETTINGS if self.system == Path("/") else ["etc"])):
             source = self.system / name
             arguments += (["--symlink", os.readlink(source), f"/{name}"] if source.is_symlink()
                           else ["--ro-bind-try", str(source), f"/{name}"])

@@ -113,7 +113,7 @@ def make_rootfs(
     outputs = [create_file(result, name, "") for name in OUTPUTS]
     sources = [*release_sources(guest.release, read_host()), *guest.sources]
     offline = Sandbox(cached=[layer], writable=[scratch], acts_as_root=True, processes=1024,
-                      environment={"TMPDIR": str(scratch), "LC_ALL": "C.UTF-8", "root": str(scratch / "root")})
+                      environment={"TMPDIR": str(scratch), "LC_ALL": "C.UTF-8"})
     online = replace(
         offline, shares_network=True, cached=[layer, *(kernel.modules for kernel in kernels)],
         readable=[path for path in (*_HOST_FILES_FOR_APT, *_local_paths(sources)) if path.exists()],
@@ -121,9 +121,10 @@ def make_rootfs(
     exporting = replace(offline, readable=[Path("/etc/mke2fs.conf")], writable=[scratch, *outputs])
     stages = _Stages(progress)
     _run_logged(online, _mmdebstrap(guest, packages, layer / "hook.sh", sources), log, stages)
+    name_root = f"root={shlex.quote(str(scratch / 'root'))}\n"
     if customize_script:
-        _run_logged(offline, ["sh", "-euc", customize_script], log, stages)
-    _run_logged(exporting, ["sh", "-euc", _export_script(result)], log, stages)
+        _run_logged(offline, ["sh", "-euc", name_root + customize_script], log, stages)
+    _run_logged(exporting, ["sh", "-euc", name_root + _export_script(result)], log, stages)
     for path in outputs:
         os.chown(path, os.geteuid(), os.getegid())
         path.chmod(0o444 if path.suffix == ".ext4" else 0o644)

@@ -68,6 +68,7 @@ def test_a_probe_command_sees_neither_host_files_nor_the_environment(markers):
 
 #: In the place of mmdebstrap: a system of a few of the host's programs, and what the recipe would leave in it.
 _TINY_SYSTEM = """
+root=$TMPDIR/root
 mkdir -p "$root/dev" "$root/proc" "$root/run" "$root/var" "$root/private"
 chmod 700 "$root/private"
 ln -s /run "$root/var/run"

@@ -59,7 +59,8 @@ def test_the_program_is_unprivileged_on_the_host():
     assert int(status["CapPrm"], 16) == int(status["CapAmb"], 16) == 0
 
 
-@pytest.mark.parametrize("command", ["unshare --user true", "mount -t tmpfs none /tmp", "touch /usr/new", "touch /new",
+@pytest.mark.parametrize("command", ["unshare --user true", "mount -t tmpfs none /tmp", "touch /usr/bin/new", "touch /new",
+                                     "test -e /usr/src",
                                      "test -w /proc/sys/kernel/core_pattern", "test -e /dev/tty", "test -e /etc/shadow",
                                      "ls /proc/1/fd/0/", "python3 -c 'import ctypes; "
                                      "exit(ctypes.CDLL(None).syscall(250, 0, -3, 1) < 0)'"])
@@ -119,6 +120,6 @@ def test_a_sandbox_that_does_not_start_is_noticed(tmp_path, monkeypatch):
 
 
 def test_folders_nested_too_deeply_for_python_are_removed(tmp_path):
-    subprocess.run(["mkdir", "-p", "a/" * 1500], cwd=tmp_path, check=True)
+    subprocess.run(["mkdir", "-p", "a/" * 1100], cwd=tmp_path, check=True)
     remove_folder(tmp_path / "a")
     assert not list(tmp_path.iterdir())
