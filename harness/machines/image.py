@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core import lock
+from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.paths import remove_folder
@@ -37,6 +38,8 @@ FORMAT = 1  # raise it when the layout of a finished image folder changes
 SPACE_NEEDED = 6 * 2**30  # bytes that a build wants free in the cache
 STALE = "build-"  # temporary folders begin with this
 _QCOW2 = b"QFI\xfb"  # how such a file begins: QEMU, docs/interop/qcow2
+_EXTERNAL_DATA_FILE = 1 << 2  # among its incompatible features
+_FILES = ("rootfs.ext4", "vmlinuz", "initrd", "packages.txt")
 PLAIN = Guest()  # what every cluster has that asks for nothing else
 
 
@@ -99,10 +102,24 @@ def recipe_key(guest: Guest = PLAIN) -> str:
     return digest.hexdigest()[:16]
 
 
+def _is_complete(folder: Path, facts: Mapping[str, Any]) -> bool:
+    # The drivers' kernels are in sub-folders. They have no recorded size, as patchelf changes it when the cache moves.
+    if any(map(is_truncated, [*folder.glob("*/*"), *folder.glob("*/lib/*")])):
+        return False
+    if "sizes" in facts:
+        return has_sizes(folder, facts["sizes"])
+    # built before sizes were recorded
+    rootfs = folder / "rootfs.ext4"
+    is_rootfs_cut = rootfs.exists() and rootfs.stat().st_size < ROOTFS_SIZE
+    return not is_rootfs_cut and not any(is_truncated(folder / name) for name in _FILES)
+
+
 def _load(folder: Path) -> GuestImage | None:
     try:
         facts = json.loads((folder / "image.json").read_text())
     except (OSError, ValueError):
+        return None
+    if not isinstance(facts, dict) or "key" not in facts or not _is_complete(folder, facts):
         return None
     return GuestImage(
         key=facts["key"],
@@ -187,13 +204,24 @@ def _own_disk(guest: Guest) -> GuestImage:
         raise ImageError(f"guest.image: packages can't be laid over {path}: install them in it, or leave --deb out")
     try:
         with path.open("rb") as file:
-            form = "qcow2" if file.read(4) == _QCOW2 else "raw"
+            header = file.read(80)
         told = path.stat()
     except OSError as error:
         raise ImageError(f"guest.image: {path}: {error.strerror}; name a disk, qcow2 or raw, that boots by itself: see "
                          "docs/own-image.md") from error
+    form = "qcow2" if header.startswith(_QCOW2) else "raw"
+    if form == "qcow2" and _names_other_file(header):
+        raise ImageError(f"guest.image: {path} has a backing file or an external data file, through which the guest "
+                         "would read a host file; if you trust it, make it self-contained: qemu-img convert -O qcow2")
     key = hashlib.sha256(f"{path.name}\0{told.st_size}\0{told.st_mtime_ns}".encode()).hexdigest()[:16]
     return GuestImage(key, path, None, None, None, {"format": form})
+
+
+def _names_other_file(header: bytes) -> bool:
+    """Return whether a qcow2 header has a backing file or an external data file (QEMU, docs/interop/qcow2)."""
+    version, backing_file_offset, incompatible_features = (
+        int.from_bytes(field, "big") for field in (header[4:8], header[8:16], header[72:80]))
+    return backing_file_offset != 0 or (version >= 3 and bool(incompatible_features & _EXTERNAL_DATA_FILE))
 
 
 @contextlib.contextmanager
@@ -290,6 +318,7 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
             "key": key,
             "guest": guest.model_dump(mode="json", exclude_defaults=True),
             **{name: fact for kernel in kernels for name, fact in kernel.facts.items()},
+            "sizes": file_sizes(result, _FILES),
             "build_seconds": round(HOST_CLOCK.now() - begun, 1),
         }
         (result / "image.json").write_text(json.dumps(facts, indent=2) + "\n")
@@ -300,7 +329,7 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
         for path in result.iterdir():
             if path.is_file():
                 _flush(path)
-        if final.exists():  # no image.json in it, else it would have been found
+        if final.exists():  # incomplete, else it would have been found
             remove_tree(final)
         result.rename(final)
     except ImageError:

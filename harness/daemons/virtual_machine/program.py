@@ -25,7 +25,8 @@ def program() -> bytes:
     sources = sorted(_SOURCES.iterdir())
     key = hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
     kept = cache_dir() / "machines" / key
-    if kept.exists():
+    size = kept.with_suffix(".size")
+    if kept.exists() and size.exists() and size.read_text() == str(kept.stat().st_size):
         return kept.read_bytes()
     kept.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
@@ -39,4 +40,5 @@ def program() -> bytes:
         if done.returncode:
             raise HostError(f"can't compile {_SOURCES}: {done.stderr.strip()}")
         made.rename(kept)  # whole, also for who looks at the same time
+    size.write_text(str(kept.stat().st_size))
     return kept.read_bytes()

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import libvirt
 
+from fenceline.core.cache import has_sizes
 from fenceline.core.errors import HostError, MachineError
 from fenceline.host.sandbox import Sandbox, sandbox_user_id
 from fenceline.machines.console import FileTail
@@ -67,7 +68,7 @@ def base_image(rootfs: Path) -> Path:
         HostError: it can't be copied.
     """
     copy = rootfs.with_name(f"{rootfs.stem}.qemu{rootfs.suffix}")
-    if not copy.exists():
+    if not has_sizes(copy.parent, {copy.name: rootfs.stat().st_size}):
         draft = copy.with_name(f"{copy.name}.{os.getpid()}.{threading.get_ident()}")
         try:
             copy_file(rootfs, draft)

@@ -18,6 +18,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
@@ -36,6 +37,7 @@ _STALE = "building-"
 #: own course (the kernel's Documentation/kbuild/reproducible-builds.rst).
 _NOWHERE = ("KBUILD_BUILD_TIMESTAMP=@0", "KBUILD_BUILD_USER=fenceline", "KBUILD_BUILD_HOST=fenceline",
             "KBUILD_BUILD_VERSION=1")
+_BUILT = ("linux", "config")
 _FILES = 1600  # that are compiled, for who waits
 
 
@@ -81,9 +83,12 @@ def find_kernel() -> VirtualKernel | None:
     for record in _store().glob(f"*-{recipe_key()}/kernel.json"):
         try:
             facts = json.loads(record.read_text())
+            is_cut = any(is_truncated(record.with_name(name)) for name in _BUILT)
+            if is_cut or not has_sizes(record.parent, facts.get("sizes", {})):  # older kernels have no sizes
+                continue
             found.append((record.stat().st_mtime,
                           VirtualKernel(record.with_name("linux"), facts["source"], facts["recipe"])))
-        except (OSError, ValueError, KeyError):
+        except (OSError, ValueError, KeyError, AttributeError):
             continue
     return max(found, key=lambda one: one[0])[1] if found else None
 
@@ -152,7 +157,8 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     run_logged(["strip", "--strip-debug", "-o", str(result / "linux"), str(tree / "linux")], log,
                "stripping the kernel")
     shutil.copy2(tree / ".config", result / "config")
-    facts = {"source": version, "recipe": key, "build_seconds": round(HOST_CLOCK.now() - begun, 1)}
+    facts = {"source": version, "recipe": key, "sizes": file_sizes(result, _BUILT),
+             "build_seconds": round(HOST_CLOCK.now() - begun, 1)}
     (result / "kernel.json").write_text(json.dumps(facts, indent=2) + "\n")
     final = store / f"{version}-{key}"
     shutil.rmtree(final, ignore_errors=True)

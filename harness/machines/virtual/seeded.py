@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from fenceline.core.cache import is_truncated
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 
@@ -22,7 +23,7 @@ def seeded_library() -> Path:
     """
     key = hashlib.sha256(SOURCE.read_bytes()).hexdigest()[:16]
     library = cache_dir() / "kernels" / f"seeded-{key}.so"
-    if library.exists():
+    if library.exists() and not is_truncated(library):
         return library
     library.parent.mkdir(parents=True, exist_ok=True)
     fd, name = tempfile.mkstemp(dir=library.parent, suffix=".so")
