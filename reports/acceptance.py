@@ -3,7 +3,6 @@ told. It needs nothing but itself."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,6 +10,7 @@ from typing import Any
 
 from fenceline.judge import judge, load_run
 from fenceline.model.load import TopologyError
+from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.reports.pages import render
 from fenceline.reports.tables import worst_failover
@@ -53,7 +53,7 @@ def read_row(folder: Path, shows: dict[str, list[dict[str, Any]]]) -> Row | None
     """The run in ``folder``; None where it is no whole run."""
     try:
         events, topology = load_run(folder)
-        info = json.loads((folder / "run.json").read_text(encoding="utf-8"))
+        info = read_run_facts(folder)
     except (OSError, ValueError, TopologyError):
         return None
     judgement = judge(events, topology)

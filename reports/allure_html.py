@@ -17,6 +17,7 @@ from pathlib import Path
 from urllib.parse import quote, unquote, urlsplit
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import confined
 from fenceline.core.places import cache_dir
 
 VERSION = "3.18.0"
@@ -36,7 +37,7 @@ def results_folder(chosen: str | None, base: Path) -> Path:
     Raises:
         NoAllure: there are none.
     """
-    places = [Path(chosen)] if chosen else [Path(RESULTS), base / RESULTS]
+    places = [Path(chosen)] if chosen else [Path(RESULTS), confined(base, RESULTS)]
     for folder in places:
         if folder.is_dir() and next(folder.glob("*-result.json"), None):
             return folder.absolute()
@@ -53,11 +54,12 @@ def allure_html(results: Path, target: Path) -> Path:
     node = shutil.which("node")
     if node is None:
         raise NoAllure("no Allure report: Node is not installed (apt-get install nodejs npm)")
+    history = confined(target.absolute().parent, target.with_suffix(".history.jsonl").name)
     program = _installed()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
         linked = _linked(results, Path(scratch) / RESULTS, target.absolute().parent)
         _run([node, str(program), "awesome", str(linked), "--single-file", "--output", f"{scratch}/report",
-              "--report-name", "Fenceline", "--history-path", str(target.with_suffix(".history.jsonl").absolute())],
+              "--report-name", "Fenceline", "--history-path", str(history)],
              scratch, MAKE_WITHIN)
         made = Path(scratch) / "report" / "index.html"
         if not made.is_file():
@@ -70,7 +72,7 @@ def _linked(results: Path, copy: Path, base: Path) -> Path:
     """A ``copy`` of ``results`` whose links to files are relative to the folder ``base``."""
     copy.mkdir()
     for path in sorted(results.iterdir()):
-        if not path.is_file():
+        if not confined(results, path.name).is_file():
             continue
         if not path.name.endswith("-result.json"):
             shutil.copyfile(path, copy / path.name)  # Allure reads no symbolic links

@@ -14,6 +14,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from fenceline.model.documents import parse_json
+from fenceline.model.run_folder import read_run_facts, read_run_file
+
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times are no host's
 _SCHEMA = """
@@ -134,19 +137,20 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
     """
     folder = Path(folder).resolve()
     try:
-        info = json.loads((folder / "run.json").read_text())
-        verdict = json.loads((folder / "verdict.json").read_text())
-        topology = (folder / "topology.yaml").read_bytes()
+        info = read_run_facts(folder)
+        verdict = parse_json(read_run_file(folder, "verdict.json"))
+        topology = read_run_file(folder, "topology.yaml")
         figures = verdict["figures"]
         row = (str(folder), info["begun"], info["scenario"], info["origin"], info["topology"],
                hashlib.sha256(topology).hexdigest()[:16], info.get("driver_used") or info["driver"],
                info.get("host", ""), info["host_kernel"], json.dumps(info.get("versions") or {}, sort_keys=True),
-               info.get("seed"), verdict["verdict"], verdict["reason"], float(figures["longest_outage_s"]),
-               float(figures["longest_outage_plus_minus_s"]), float(figures["seconds"]))
+               info.get("seed"), str(verdict["verdict"]), str(verdict["reason"]),
+               float(figures["longest_outage_s"]), float(figures["longest_outage_plus_minus_s"]),
+               float(figures["seconds"]))
         outages = [(number, outage["service"], outage["seconds"], outage["plus_minus"], outage["end_ns"] is not None,
                     json.dumps([[phase["name"], phase["seconds"], phase["plus_minus"]] for phase in outage["phases"]]))
                    for number, outage in enumerate(verdict["outages"]) if not outage.get("healing")]
-    except (OSError, ValueError, KeyError, TypeError) as error:
+    except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise NoRunFolder(f"{folder}: not a finished run: {error!r}") from error
     known = db.execute("DELETE FROM run WHERE folder = ?", (str(folder),)).rowcount
     made = db.execute(f"INSERT INTO run VALUES (NULL{', ?' * len(row)})", row)

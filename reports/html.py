@@ -7,6 +7,7 @@ from pathlib import Path
 
 from fenceline.judge import judge, load_run
 from fenceline.model.event import Event
+from fenceline.model.run_folder import write_run_file
 from fenceline.reports import lanes
 from fenceline.reports.pages import render
 from fenceline.reports.tables import closing_text, headline
@@ -26,14 +27,12 @@ def write_run_page(folder: Path | str) -> Path:
     picture = timeline_svg(events, topology, judgement)
     write_timeline(folder, picture)
     asked = any(event.kind == "reply" for event in events)
-    path = folder / PAGE
-    path.write_text(render(
+    return write_run_file(folder, PAGE, render(
         "run.html.j2", name=str(lanes.scenario_of(events).get("name") or folder.name), judgement=judgement,
         picture=picture,
         told=[judgement.reason, headline(judgement, asked), *closing_text(judgement).splitlines()],
         faults=_faults(events), files=_files(folder),
-        counts=sorted(Counter(event.kind for event in events).items())), encoding="utf-8")
-    return path
+        counts=sorted(Counter(event.kind for event in events).items())))
 
 
 def _faults(events: list[Event]) -> list[tuple[str, ...]]:

@@ -6,7 +6,6 @@ alarm, unless its verdict was not a pass anyway.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +13,7 @@ from pathlib import Path
 from fenceline.judge import judge, load_run
 from fenceline.judge.promise import promises
 from fenceline.model.load import TopologyError
+from fenceline.model.run_folder import read_run_facts
 from fenceline.model.verdict import Verdict
 
 TAG = "known_bad"
@@ -44,7 +44,7 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
     rows: dict[tuple[str, str], Row] = {}
     for folder in folders:
         try:
-            info = json.loads((folder / "run.json").read_text())
+            info = read_run_facts(folder)
             events, topology = load_run(folder)
         except (OSError, ValueError, TopologyError):
             continue
@@ -55,8 +55,8 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
         judgement = judge(plain, topology)
         if judgement.verdict in (Verdict.BROKEN, Verdict.INVALID):
             continue
-        key = (info["scenario"], topology.name)
-        row = rows.setdefault(key, Row(*key, TAG in info["tags"] or expects))
+        key = (info.get("scenario", folder.name), topology.name)
+        row = rows.setdefault(key, Row(*key, TAG in info.get("tags", ()) or expects))
         red = [finding.check for finding in judgement.findings
                if finding.verdict is Verdict.FAIL and finding.check in CHECKS]
         row.runs += 1

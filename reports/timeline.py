@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from fenceline.model.event import Event
+from fenceline.model.run_folder import write_run_file
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
 from fenceline.reports import lanes, palette
@@ -60,12 +61,10 @@ def timeline_png(svg: str) -> bytes | None:
 
 def write_timeline(folder: Path, svg: str) -> list[Path]:
     """Saves the picture in ``folder`` as timeline.svg, and as timeline.png where that can be made; the paths."""
-    written = [folder / SVG_FILE]
-    written[0].write_text(svg, encoding="utf-8")
+    written = [write_run_file(folder, SVG_FILE, svg)]
     png = timeline_png(svg)
     if png is not None:
-        written.append(folder / PNG_FILE)
-        written[1].write_bytes(png)
+        written.append(write_run_file(folder, PNG_FILE, png))
     return written
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
+from fenceline.model.run_folder import write_run_file
 from fenceline.model.verdict import Verdict
 from fenceline.reports.acceptance import Row, acceptance_page, read_row, sentence
 
@@ -94,9 +95,8 @@ def write_report(project: Path, folder: Path, wanted: int | None = None) -> Acce
     told = read_told(project)
     rows = _rows(folder, told)
     count = planned(project) if wanted is None else wanted
-    page = folder / PAGE
     folder.mkdir(parents=True, exist_ok=True)
-    page.write_text(acceptance_page(told, rows, count, folder), encoding="utf-8")
+    page = write_run_file(folder, PAGE, acceptance_page(told, rows, count, folder))
     mistakes = sum(not one["remark"] for one in told["findings"])
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
     return Acceptance(page, sentence(told["topology"], rows, count, mistakes, told["budget"]),
@@ -115,6 +115,7 @@ def write_pdf(page: Path) -> Path:
         raise FencelineError(f"there is no Chromium ({', '.join(_BROWSERS)}) that could print {page} as a PDF: print "
                              "it from any browser")
     target = page.with_suffix(".pdf")
+    target.unlink(missing_ok=True)  # Chromium would write through a symbolic link
     try:
         done = subprocess.run([browser, "--headless", "--no-sandbox", "--disable-gpu", "--no-pdf-header-footer",
                                f"--print-to-pdf={target.absolute()}", page.absolute().as_uri()], capture_output=True,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shlex
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -25,18 +26,26 @@ class Found:
     rate: str
 
 
+class _DocstringDumper(yaml.SafeDumper):
+    """Keeps each string on one line. A further line of it could end the step's docstring and add steps."""
+
+    def represent_scalar(self, tag: str, value: str, style: str | None = None) -> yaml.ScalarNode:
+        return super().represent_scalar(tag, value, style if value.isprintable() else '"')
+
+
 def feature_text(found: Found, topology: Topology, notes: Iterable[str] = ()) -> str:
     """The feature; ``notes`` stand above it as comments."""
     schedule = found.schedule
     service = service_of(topology, schedule.service)
     speaker = Speaker(topology, service)
-    lines = [f"# {note}" for note in (*notes, f"breaks in {found.rate} runs; schedule {schedule.key}")]
+    lines = [f"# {line}" for note in (*notes, f"breaks in {found.rate} runs; schedule {schedule.key}")
+             for line in note.splitlines()]
     lines += [f"Feature: Found by chaos on {topology.name}", "",
               f"  Scenario: {_title(schedule, speaker, found.promise)}"]
     given = f'Given the topology "{schedule.topology}" is up and "{service}" is answering'
     lines.append(f"    {given}, with" if schedule.changes else f"    {given}")
     if schedule.changes:
-        text = yaml.safe_dump(schedule.changes, sort_keys=False)
+        text = yaml.dump(schedule.changes, Dumper=_DocstringDumper, sort_keys=False, width=math.inf)
         lines += ['      """', *(f"      {line}" for line in text.splitlines()), '      """']
     word = "When"
     for line in _whens(schedule, speaker):

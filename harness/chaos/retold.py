@@ -3,16 +3,17 @@ written as a feature, or seen on machines in real time, can be swept, shrunk and
 
 from __future__ import annotations
 
-import json
 import math
 from pathlib import Path
+from typing import Any
 
-from fenceline.chaos.schedule import Action, Schedule, ScheduleError
+from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule
 from fenceline.core.clock import SECOND
 from fenceline.faults import FAULTS
 from fenceline.judge.faultlog import FaultRecord, fault_records
 from fenceline.judge.history import build_history
 from fenceline.judge.verdict import load_run
+from fenceline.model.run_folder import read_run_facts
 
 
 def schedule_of_run(folder: Path) -> Schedule:
@@ -24,11 +25,11 @@ def schedule_of_run(folder: Path) -> Schedule:
         TopologyError: its topology can't be read.
     """
     try:
-        facts = json.loads((folder / "run.json").read_text())
+        facts = read_run_facts(folder)
         events, topology = load_run(folder)
     except (OSError, ValueError) as error:
         raise ScheduleError(f"{folder}: neither a schedule nor a run is in it: name a schedule's file, or the run "
-                            "folder of an episode or of a scenario") from error
+                            "folder of an episode or of a scenario", str(error)) from error
     ready = next((event for event in events if event.kind == "ready"), None)
     if ready is None:
         raise ScheduleError(f"{folder}: its cluster never was ready: there is no course to play again")
@@ -39,16 +40,17 @@ def schedule_of_run(folder: Path) -> Schedule:
     if not actions:
         raise ScheduleError(f"{folder}: no fault was injected in it: there is nothing to play again")
     given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}
-    return Schedule(**given, service=ready.data["service"], seed=facts["seed"],
-                    driver=facts.get("driver_used", facts["driver"]), length=math.ceil((end_ns - ready.t_ns) / SECOND),
-                    stays=True, actions=actions)
+    return parse_schedule({
+        **given, "service": ready.data.get("service"), "seed": facts.get("seed"),
+        "driver": facts.get("driver_used", facts.get("driver")), "length": math.ceil((end_ns - ready.t_ns) / SECOND),
+        "stays": True, "actions": actions}, str(folder))
 
 
-def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> Action:
+def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> dict[str, Any]:
     lasts = None  # it stays
     if record.healed_ns is not None and record.healed_ns < end_ns:
         # an action lasts from when it is confirmed
         lasts = round(max(0, record.healed_ns - (record.confirmed_ns or record.injected_ns)) / SECOND, 6)
-    return Action.model_validate({
+    return {
         "fault": record.name, "with": {name: value for name, value in record.params.items() if value is not None},
-        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6), "for": lasts})
+        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6), "for": lasts}

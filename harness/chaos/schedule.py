@@ -30,8 +30,9 @@ from fenceline.faults.claims import Once
 from fenceline.faults.fitting import misfit
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, read_mapping
-from fenceline.model.load import load_changed
-from fenceline.model.strict import Strict
+from fenceline.model.host_access import named_folders
+from fenceline.model.load import check_executable, check_paths, find_topology, is_own_topology, load_changed
+from fenceline.model.strict import SingleLine, Strict
 from fenceline.model.topology import Topology
 from fenceline.model.units import Duration
 from fenceline.scenario.anchors import moment
@@ -57,7 +58,7 @@ class Action(Strict):
     fault: str
     parameters: dict[str, Any] = Field(default_factory=dict, alias="with")
     at: Duration | None = Field(None, description="s after the cluster is ready")
-    after: str | None = Field(None, description="a moment in words: fencing starts, node rs-02 starts to mount, ...")
+    after: SingleLine | None = Field(None, description="a moment in words: fencing starts, node rs-02 starts to mount")
     delay: Duration = Field(0.0, le=600, description="s after that moment")
     lasts: Duration | None = Field(None, le=3600, alias="for", description="s after which it is healed; none: it stays")
 
@@ -95,13 +96,13 @@ class Schedule(Strict):
     first one, if none is named), within ``length`` s after it is ready."""
 
     fenceline: str | None = Field(None, description="the version that drew it")
-    topology: str
+    topology: SingleLine
     service: str | None = None
     changes: dict[str, Any] | None = Field(None, description="laid over the topology")
     topology_key: str | None = Field(None, description="of the topology that it was drawn for; none: any that fits")
     driver: str = "auto"
     seed: int = Field(0, ge=0)
-    profile: str | None = Field(None, description="of which it was drawn")
+    profile: SingleLine | None = Field(None, description="of which it was drawn")
     ground: Literal["survivable", "any", "maintenance"] = "any"
     length: Duration = Field(0.0, description="s; at least until the last action is done and healed")
     stays: bool = Field(False, description="it is not over before its length, though all is done and healed")
@@ -148,16 +149,30 @@ def topology_of(schedule: Schedule, own: Sequence[Path] = ()) -> Topology:
     """The topology that ``schedule`` is for; ``own`` are the project's folders of them.
 
     Raises:
-        TopologyError: there is none, or not with the schedule's changes.
+        TopologyError: there is none, or not with the schedule's changes; or the schedule brings in an executable field
+            or a host path that was not allowed.
         ScheduleError: it has changed since the schedule was drawn, or has no such service.
     """
     topology = load_changed(schedule.topology, own, schedule.changes, "the schedule")
+    check_executable(topology, find_topology(schedule.topology, own), own,
+                     f"topology {schedule.topology!r} of the schedule")
     service_of(topology, schedule.service)
     if schedule.topology_key not in (None, topology_key(topology)):
         raise ScheduleError(f"topology_key: the topology {schedule.topology!r} has changed since this schedule was "
                             f"drawn ({schedule.topology_key}, now {topology_key(topology)}): take the line out to play "
                             "it on the one as it is now")
     return topology
+
+
+def check_topology_path(schedule: Schedule, file: Path, own: Sequence[Path]) -> None:
+    """Check that the schedule read from ``file`` names a topology of the user's, or one in a folder that was named.
+
+    Raises:
+        TopologyError: If there is no such topology, or it lies elsewhere and ``--allow-path`` does not cover it.
+    """
+    path = find_topology(schedule.topology, own)
+    if not is_own_topology(path, own):
+        check_paths([("topology", str(path))], named_folders(file.parent, own), str(file))
 
 
 def parse_schedule(raw: Mapping[str, Any], origin: str) -> Schedule:

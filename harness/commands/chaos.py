@@ -79,13 +79,13 @@ def run(args: argparse.Namespace) -> int:
     from fenceline.chaos.profile import load_profile
     from fenceline.chaos.schedule import dump_schedule
     from fenceline.chaos.soak import Soak
-    from fenceline.model.load import lasting_name, load_topology
+    from fenceline.model.load import load_topology, name_for_schedules
     from fenceline.reports.history import NAME
 
     project = project_here()
     topology = load_topology(args.topology, project.topologies)
     repertoire = Repertoire(topology, load_profile(args.profile, profiles_of(project)), args.service, args.profile,
-                            known_as=lasting_name(args.topology, project.topologies))
+                            known_as=name_for_schedules(args.topology, project.topologies))
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
     # each further episode has a seed of its own, by which it can be drawn alone
     more = Chance(seed, "episodes")
@@ -173,18 +173,24 @@ def schedule_in(name: str) -> Schedule:
     Raises:
         ScheduleError: it is none of these.
         ChaosError: it is a feature, which has to be played first.
+        ProjectError: the user stands in the run folder, outside any project.
+        TopologyError: its topology is missing, or lies outside the folders that the user named.
     """
     from fenceline.chaos.retold import schedule_of_run
-    from fenceline.chaos.schedule import SCHEDULE, load_schedule
+    from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
+    from fenceline.model.run_folder import run_file
 
-    path = Path(name)
+    path, project = Path(name), project_here()
     if path.suffix == ".feature":
         raise ChaosError(f"{name}: play the scenario first (pytest {name} -k WORD), then name its run folder")
-    if not path.is_dir():
-        return load_schedule(path)
-    if (path / SCHEDULE).is_file():
-        return load_schedule(path / SCHEDULE)
-    schedule = schedule_of_run(path)
+    file = run_file(path, SCHEDULE) if path.is_dir() else path
+    if (file.parent / "events.jsonl").exists():
+        project.check_outside(file.parent)
+    is_saved = file == path or file.is_file()
+    schedule = load_schedule(file) if is_saved else schedule_of_run(path)
+    check_topology_path(schedule, file, project.topologies)
+    if is_saved:
+        return schedule
     say("the scenario's faults as a schedule (what its steps did otherwise is left out):")
     for action in schedule.actions:
         say(f"  {action}")

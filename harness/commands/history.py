@@ -7,6 +7,7 @@ from pathlib import Path
 
 from fenceline.commands.cluster import runs_dir, say
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import confined
 
 
 class NoHistory(FencelineError):
@@ -26,8 +27,9 @@ def report(args: argparse.Namespace) -> int:
     from fenceline.reports.history_page import history_page
 
     base = runs_dir(args.runs_dir)
-    path = Path(args.history) if args.history else base.parent / history.NAME
-    target = Path(args.output) if args.output else base.parent / "history.html"
+    # the folder may have come with somebody else's runs
+    path = Path(args.history) if args.history else confined(base.parent, history.NAME)
+    target = Path(args.output) if args.output else confined(base.parent, "history.html")
     if not path.is_file() and not any(base.glob("*/verdict.json")):
         raise _no_runs(base)  # before there is an empty history
     try:
@@ -42,7 +44,7 @@ def report(args: argparse.Namespace) -> int:
     say(f"{len(found)} runs, {fresh} of them new in {path}")
     print(target)
     try:
-        print(allure_html(results_folder(args.allure, base.parent), target.with_name("allure.html")))
+        print(allure_html(results_folder(args.allure, base.parent), confined(target.parent, "allure.html")))
     except NoAllure as error:
         if args.allure:
             raise

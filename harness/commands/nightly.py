@@ -71,12 +71,12 @@ def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], Repertoir
     said before anything is built."""
     from fenceline.chaos.draw import Repertoire
     from fenceline.chaos.profile import load_profile
-    from fenceline.model.load import lasting_name, load_topology
+    from fenceline.model.load import load_topology, name_for_schedules
 
     @functools.cache
     def repertoire(topology: str, profile: str) -> Repertoire:
         return Repertoire(load_topology(topology, project.topologies), load_profile(profile, profiles_of(project)),
-                          title=profile, known_as=lasting_name(topology, project.topologies))
+                          title=profile, known_as=name_for_schedules(topology, project.topologies))
     for topology in plan.topologies:
         for profile in plan.profiles:
             repertoire(topology, profile)
@@ -86,11 +86,11 @@ def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], Repertoir
 def _guide(plan: Plan, history: Path, project: Project) -> Guide:
     from fenceline.chaos.guide import Guide
     from fenceline.chaos.memory import remembered
-    from fenceline.model.load import lasting_name
+    from fenceline.model.load import name_for_schedules
 
     with remembered(history) as memory:
         return Guide(memory.hits(), [one for topology in plan.topologies
-                                     for one in memory.courses(lasting_name(topology, project.topologies))])
+                                     for one in memory.courses(name_for_schedules(topology, project.topologies))])
 
 
 def confirm(folder: Path, plan: Plan, ledger: Ledger, crew: Crew, driver: str, times: int,

@@ -17,10 +17,12 @@ def replay(args: argparse.Namespace) -> int:
     from fenceline.commands.runs import run_folder
     from fenceline.replay.halt import Halt, Over, parse_moment
     from fenceline.replay.prompt import Prompt
-    from fenceline.replay.saved import NotRepeatable, differences, load_saved, play
+    from fenceline.replay.saved import NotRepeatable, check_trust, differences, load_saved, play
 
     moment = parse_moment(args.until)
     saved = load_saved(run_folder(args.run_folder, runs_dir(args.runs_dir)).absolute())
+    project = project_here()
+    check_trust(saved, project)
     if (differing := differences(saved)) and not args.anyway:
         raise NotRepeatable(f"{saved.folder}: not what is here: " + "; ".join(differing) +
                             "; or --anyway: the event log says whether it is the same all the same")
@@ -38,7 +40,7 @@ def replay(args: argparse.Namespace) -> int:
     halt = Halt(saved.lines, moment, look)
     with tempfile.TemporaryDirectory(prefix="fl-replay-") as scratch:
         try:
-            play(saved, project_here(), Path(scratch), halt.watch, say)
+            play(saved, project, Path(scratch), halt.watch, say)
         except KeyboardInterrupt:
             if not halt.stopped:
                 raise

@@ -50,8 +50,11 @@ def run_folder(name: str, base: Path) -> Path:
 
 
 def _compare(folder: Path, verdict: str) -> None:
+    from fenceline.model.documents import parse_json
+    from fenceline.model.run_folder import read_run_file
+
     try:
-        saved = json.loads((folder / "verdict.json").read_text())["verdict"]
+        saved = parse_json(read_run_file(folder, "verdict.json"))["verdict"]
     except (OSError, ValueError, KeyError, TypeError):
         return
     if saved != verdict:

@@ -14,7 +14,7 @@ from fenceline.cluster.access import ENTER, HOSTS, SSH_CONFIG
 from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.places import search_path
 from fenceline.lab import control
-from fenceline.model.load import load_topology
+from fenceline.model.load import load_run_topology
 from fenceline.model.topology import Topology
 
 _COMMAND_WITHIN = 3600.0  # s of real time: a world in virtual time takes as long as the host is busy
@@ -43,7 +43,7 @@ def standing(name: str | None, node: str | None = None) -> tuple[control.Standin
     for program, package in (("ip", "iproute2"), ("ssh", "openssh-client")):
         if shutil.which(program, path=search_path()) is None:
             raise HostError(f"{program} is not installed: apt-get install {package}")
-    return entry, load_topology(str(Path(entry.run) / "topology.yaml"))
+    return entry, load_run_topology(Path(entry.run))
 
 
 def environment(entry: control.Standing, topology: Topology) -> dict[str, str]:

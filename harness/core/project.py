@@ -38,6 +38,16 @@ class Project:
         """Where run folders go, unless the user names another place."""
         return self.root / "reports" / "runs"
 
+    def check_outside(self, run_folder: Path) -> None:
+        """Make sure that a run folder does not act as the project, which supplies programs and receives output.
+
+        Raises:
+            ProjectError: If the project's root is ``run_folder`` or lies inside it.
+        """
+        if self.root.resolve().is_relative_to(run_folder.resolve()):
+            raise ProjectError(f"{run_folder} is a run folder, not a project: change to your own project's folder and "
+                               "name the run from there")
+
 
 def project_here(start: Path | None = None) -> Project:
     """The project around ``start`` (default: the working directory): the nearest folder upwards that looks like one,
@@ -47,22 +57,31 @@ def project_here(start: Path | None = None) -> Project:
         ProjectError: its pytest.ini or pyproject.toml can't be read.
     """
     start = (start or Path.cwd()).absolute()
-    root = next((folder for folder in (start, *start.parents) if any((folder / mark).exists() for mark in _MARKS)),
-                start)
-    return Project.of(root, _named_topologies(root))
+    root = enclosing_project(start) or start
+    return Project.of(root, ini_paths(root, TOPOLOGIES_INI))
 
 
-def _named_topologies(root: Path) -> list[str]:
-    """What the ini option says in pytest.ini, or else in pyproject.toml."""
+def enclosing_project(start: Path) -> Path | None:
+    """Return the nearest folder at or above the absolute path ``start`` that looks like a project, if there is one."""
+    return next((folder for folder in (start, *start.parents) if any((folder / mark).exists() for mark in _MARKS)),
+                None)
+
+
+def ini_paths(root: Path, option: str) -> list[str]:
+    """Return the paths that pytest's ini ``option`` lists in the pytest.ini of ``root``, or else its pyproject.toml.
+
+    Raises:
+        ProjectError: If the file cannot be read.
+    """
     ini, toml = root / "pytest.ini", root / "pyproject.toml"
     try:
         if ini.is_file():
             parser = configparser.ConfigParser(interpolation=None)
             parser.read_string(ini.read_text())
-            return shlex.split(parser.get("pytest", TOPOLOGIES_INI, fallback=""))
+            return shlex.split(parser.get("pytest", option, fallback=""))
         if toml.is_file():
             found = tomllib.loads(toml.read_text()).get("tool", {}).get("pytest", {})
-            named = found.get("ini_options", found).get(TOPOLOGIES_INI, [])
+            named = found.get("ini_options", found).get(option, [])
             return shlex.split(named) if isinstance(named, str) else list(map(str, named))
     except OSError as error:
         raise ProjectError(f"{error.filename}: {error.strerror}") from error

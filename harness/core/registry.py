@@ -92,14 +92,13 @@ class Registry(Mapping[str, T], Generic[T]):
         Raises:
             KeyError: nothing; its text names the nearest ones, or all.
         """
-        self.load()
-        if name not in self._there:
+        if name not in self:
             raise KeyError(self.unknown(name))
         return self._there[name]
 
     def unknown(self, name: str) -> str:
         """That there is no ``name``, in words, with the nearest ones that there are, or all."""
-        near = difflib.get_close_matches(name, list(self), 5, 0.6)
+        near = difflib.get_close_matches(str(name), list(self), 5, 0.6)
         there = f"the nearest: {', '.join(near)}" if near else f"there are {', '.join(self) or 'none'}"
         stale = stale_checkout()
         return f"no {self.kind} {name!r}; {there}" + (f"; {stale}" if stale else "")
@@ -111,6 +110,8 @@ class Registry(Mapping[str, T], Generic[T]):
 
     def __getitem__(self, name: str) -> T:
         self.load()
+        if not isinstance(name, str):  # input may have a list or a mapping in place of a name
+            raise KeyError(name)
         return self._there[name]
 
     def __iter__(self) -> Iterator[str]:

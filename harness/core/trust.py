@@ -60,6 +60,8 @@ ALLOW_EXECUTABLE = Permission("allow-executable", "accept executable fields (suc
 ALLOW_PATH = Permission("allow-path", "let topologies read this file or folder outside their project; may be repeated",
                         "PATH")
 PERMISSIONS = (NO_SANDBOX, ALLOW_EXECUTABLE, ALLOW_PATH)
+#: Not an option. A command records here the topology files that the user named to it.
+NAMED_TOPOLOGIES = Permission("named-topologies", "schedules may use these files as the user's own", "PATH")
 
 
 def add_options(add_argument: Callable[..., Any], prefix: str = "", **overrides: Any) -> None:

@@ -9,6 +9,7 @@ import subprocess
 from pathlib import Path
 
 from fenceline.core.errors import HostError
+from fenceline.core.paths import confined
 from fenceline.daemons.mariadb import DATA, MariaDB
 from fenceline.model.topology import Topology
 
@@ -33,12 +34,13 @@ def extract(rootfs: Path, folder: Path) -> None:
 
     Raises:
         HostError: they are not there; the message has debugfs' words.
+        UnsafePathError: in the image they are symbolic links, which would lead to host files here.
     """
     target = data_path(folder)
     target.parent.mkdir()
     done = subprocess.run(["debugfs", "-R", f"rdump {_SOURCE} {target.parent}", str(rootfs)], capture_output=True,
                           text=True, check=False, timeout=120)
-    missing = [name for name in _NEEDED if not (target / name).exists()]
+    missing = [name for name in _NEEDED if not confined(target.parent, f"{DATA}/{name}").exists()]
     if done.returncode or missing:
         raise HostError(f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): "
                         f"{done.stderr.strip().rpartition(chr(10))[2]}; build it anew: fenceline image build")

@@ -22,6 +22,7 @@ from typing import Annotated, Any, ClassVar
 from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import kinds_in
+from fenceline.model.strict import single_line
 from fenceline.model.topology import Topology
 from fenceline.model.units import parse_duration
 from fenceline.stacks.offers import daemons
@@ -147,12 +148,12 @@ class Count(Number):
 
 @dataclass(frozen=True)
 class Text(ParameterType):
-    """Any text."""
+    """One line of text."""
 
     what: str = "a text"
 
     def read(self, value: Any) -> str:
-        return str(value)
+        return single_line(str(value))
 
 
 @dataclass(frozen=True)
@@ -216,7 +217,7 @@ class Several(ParameterType):
     def read(self, value: Any) -> tuple[str, ...]:
         if not isinstance(value, (str, list, tuple)):
             raise ValueError(f"{value!r} are not names of {self.what}")
-        names = tuple(part.strip() for part in value.split(",")) if isinstance(value, str) else tuple(value)
+        names = tuple(part.strip() for part in value.split(",")) if isinstance(value, str) else _names(value)
         if len(names) < self.least or not all(names):
             raise ValueError("name at least one")
         if len(set(names)) < len(names):
@@ -238,7 +239,13 @@ class Groups(ParameterType):
         if not isinstance(value, (str, list, tuple)):
             raise ValueError(f"{value!r} are not {self.what}")
         parts = value.split("|") if isinstance(value, str) else value
-        return tuple(tuple(part.split(",")) if isinstance(part, str) else tuple(part) for part in parts)
+        return tuple(tuple(part.split(",")) if isinstance(part, str) else _names(part) for part in parts)
+
+
+def _names(value: Any) -> tuple[str, ...]:
+    if not isinstance(value, (list, tuple)) or not all(isinstance(name, str) for name in value):
+        raise ValueError(f"{value!r} is not a list of names")
+    return tuple(value)
 
 
 def _daemons() -> str:

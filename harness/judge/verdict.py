@@ -20,7 +20,8 @@ from fenceline.judge.promise import PROMISES, promises
 from fenceline.judge.redundancy import redundancy
 from fenceline.judge.requests import requests_of
 from fenceline.model.event import Event
-from fenceline.model.load import load_topology
+from fenceline.model.load import load_run_topology
+from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_file
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
 
@@ -137,13 +138,13 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
     A last line that was not finished is left out: the run's harness died while it wrote it.
 
     Raises:
-        OSError: there is no events.jsonl.
+        OSError: events.jsonl is missing, too large, or a link that leads out of the folder.
         ValueError: a line before the last is no event.
         fenceline.model.load.TopologyError: no topology, or a bad one.
     """
     folder = Path(folder)
-    topology = load_topology(str(folder / "topology.yaml"))
-    text = (folder / "events.jsonl").read_bytes()
+    topology = load_run_topology(folder)
+    text = read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES)
     lines = text.split(b"\n")
     events = []
     for number, line in enumerate(lines, 1):

@@ -252,9 +252,9 @@ def _there_are(entries: list[Standing]) -> str:
 
 def nodes_of(entry: Standing) -> tuple[str, ...]:
     """The machines of a cluster, from its run folder."""
-    from fenceline.model.load import load_topology
+    from fenceline.model.load import load_run_topology
 
-    return tuple(load_topology(str(Path(entry.run) / "topology.yaml")).nodes)
+    return tuple(load_run_topology(Path(entry.run)).nodes)
 
 
 def check_node(entry: Standing, nodes: Collection[str], node: str) -> None:

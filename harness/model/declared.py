@@ -12,13 +12,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-import yaml
 from pydantic import BeforeValidator, Field, model_validator
 
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
-from fenceline.model.documents import parse_yaml
-from fenceline.model.strict import Name, Strict
+from fenceline.model.documents import read_mapping
+from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Name, Strict
 from fenceline.model.units import Duration
 
 #: Every declared daemon, as its YAML file has it.
@@ -53,7 +52,7 @@ class Extra(Strict):
 class Prepare(Strict):
     """What is done once in a disk's life, where its file system is mounted and before the daemon starts."""
 
-    creates: str = Field(description="a path that is there when it has been done")
+    creates: GuestPath = Field(description="a path that is there when it has been done")
     run: str = Field(description="a shell line")
 
 
@@ -85,7 +84,7 @@ class AgentPart(Strict):
     every: Every = None
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")], ...] = Field(
         (), description="Debian packages that the guest image has beside its own")
-    files: dict[Annotated[str, Field(pattern=r"^/\S+$")], str] = Field(
+    files: dict[AbsoluteGuestPath, str] = Field(
         default_factory=dict, description="files that every node gets")
     setup: tuple[str, ...] = Field((), description="shell lines that every node runs at boot, before any service")
     prepare: Prepare | None = None
@@ -104,7 +103,7 @@ class AgentPart(Strict):
                 return raw
             raise ValueError(f"daemon: {error.args[0]}; or say agent, port, ask and so on here") from None
         merged = {key: {**declared[key], **raw[key]} for key in ("parameters", "files")
-                  if isinstance(raw.get(key), dict) and key in declared}
+                  if isinstance(raw.get(key), dict) and isinstance(declared.get(key), dict)}
         return declared | raw | merged
 
     @property
@@ -137,11 +136,8 @@ def declare(path: Path) -> None:
     Raises:
         FencelineError: it is not a mapping in YAML, or there is another one of that name.
     """
-    try:
-        raw = parse_yaml(path.read_text())
-    except (OSError, yaml.YAMLError) as error:
-        raise FencelineError(f"{path}: {error}") from error
-    if not isinstance(raw, dict) or "agent" not in raw:
+    raw = read_mapping(path, FencelineError, "agent, port, ask, ...")
+    if "agent" not in raw:
         raise FencelineError(f"{path}: a daemon is a mapping with agent, port, ask, ...")
     try:
         DAEMONS.register(path.stem, raw)

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import errno
+import json
 import re
+import stat
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +15,8 @@ import yaml
 from pydantic import ValidationError
 
 _BOOLEAN = "tag:yaml.org,2002:bool"
+#: Limits of a document from input. The number of values and the size also count what aliases repeat.
+MAX_DOCUMENT_BYTES, MAX_VALUES, MAX_DEPTH = 16 * 2**20, 200_000, 64
 
 
 def _as_written(loader: type) -> type:
@@ -27,16 +33,103 @@ def _as_written(loader: type) -> type:
 _LOADER, _EXPLAINS = _as_written(getattr(yaml, "CSafeLoader", yaml.SafeLoader)), _as_written(yaml.SafeLoader)
 
 
+@dataclass
+class _Extent:
+    """The size of a YAML value with its aliases expanded."""
+
+    values: int = 1
+    characters: int = 0
+    depth: int = 0
+
+
+def _check_extent(text: str, loader: type) -> None:
+    """Refuse a document that is too deep or too large. Only the event parser is used, as it does not recurse."""
+    anchors: dict[str | None, _Extent] = {}
+    unfinished: list[tuple[str | None, _Extent]] = [(None, _Extent())]
+    for event in yaml.parse(text, Loader=loader):
+        if isinstance(event, yaml.CollectionStartEvent):
+            unfinished.append((event.anchor, _Extent()))
+            anchors[event.anchor] = _Extent(depth=MAX_DEPTH)  # an alias inside its own anchor nests without end
+        elif isinstance(event, yaml.ScalarEvent | yaml.AliasEvent | yaml.CollectionEndEvent):
+            if isinstance(event, yaml.AliasEvent):
+                child = anchors.get(event.anchor, _Extent())
+            else:
+                is_scalar = isinstance(event, yaml.ScalarEvent)
+                anchor, child = (event.anchor, _Extent(characters=len(event.value))) if is_scalar else unfinished.pop()
+                anchors[anchor] = child
+            parent = unfinished[-1][1]
+            parent.values += child.values
+            parent.characters += child.characters
+            parent.depth = max(parent.depth, child.depth + 1)
+        extent = unfinished[-1][1]
+        if len(unfinished) + extent.depth > MAX_DEPTH:
+            raise _LimitError(problem=f"nested more than {MAX_DEPTH} levels deep: flatten it",
+                              problem_mark=event.start_mark)
+        if extent.values > MAX_VALUES or extent.characters > MAX_DOCUMENT_BYTES:
+            raise _LimitError(problem=f"more than {MAX_VALUES} values or {MAX_DOCUMENT_BYTES >> 20} MiB with its "
+                                      "aliases expanded: shorten it", problem_mark=event.start_mark)
+
+
+class _LimitError(yaml.MarkedYAMLError):
+    """A document exceeds a limit."""
+
+
+def _load(text: str, loader: type) -> Any:
+    try:
+        _check_extent(text, loader)
+        return yaml.load(text, Loader=loader)
+    except (ValueError, LookupError, AttributeError, OverflowError) as error:  # PyYAML's answer to 2026-13-01, !!int x
+        raise yaml.MarkedYAMLError(problem=f"a value does not fit its type ({error}): put it in quotes") from error
+
+
 def parse_yaml(text: str) -> Any:
-    """What the YAML document ``text`` holds.
+    """Return the value of the YAML document ``text``.
 
     Raises:
-        yaml.YAMLError: it is none.
+        yaml.YAMLError: If it is not YAML, or exceeds ``MAX_DEPTH``, ``MAX_VALUES`` or ``MAX_DOCUMENT_BYTES``.
     """
     try:
-        return yaml.load(text, Loader=_LOADER)
+        return _load(text, _LOADER)
+    except _LimitError:
+        raise
     except yaml.YAMLError:
-        return yaml.load(text, Loader=_EXPLAINS)
+        return _load(text, _EXPLAINS)
+
+
+def parse_json(text: str | bytes) -> Any:
+    """Return the value of the JSON document ``text``.
+
+    Raises:
+        ValueError: If it is not JSON, or is nested deeper than ``MAX_DEPTH``.
+    """
+    too_deep = f"nested more than {MAX_DEPTH} levels deep"
+    try:
+        value = json.loads(text)
+    except RecursionError:
+        raise ValueError(too_deep) from None
+    brackets = ("[", "{") if isinstance(text, str) else (b"[", b"{")
+    if sum(map(text.count, brackets)) > MAX_DEPTH and _is_too_deep(value):  # the count spares most events the walk
+        raise ValueError(too_deep)
+    return value
+
+
+def _is_too_deep(value: Any, depth: int = 0) -> bool:
+    children = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+    return depth > MAX_DEPTH or any(_is_too_deep(child, depth + 1) for child in children)
+
+
+def regular_file(path: Path, max_bytes: int = MAX_DOCUMENT_BYTES) -> Path:
+    """Return ``path``, provided that it is safe to read the file to its end.
+
+    Raises:
+        OSError: If it is missing, is larger than ``max_bytes``, or is a device or a pipe, which may never end.
+    """
+    status = path.stat()
+    if not stat.S_ISREG(status.st_mode) and not stat.S_ISDIR(status.st_mode):
+        raise OSError(errno.EINVAL, "not a regular file: replace it with one", str(path))
+    if status.st_size > max_bytes:
+        raise OSError(errno.EFBIG, f"larger than {max_bytes >> 20} MiB: shorten it", str(path))
+    return path
 
 
 def read_mapping(path: Path, error: type[Exception], holds: str) -> dict[str, Any]:
@@ -46,7 +139,7 @@ def read_mapping(path: Path, error: type[Exception], holds: str) -> dict[str, An
         error: the file can't be read, is not YAML, or holds no mapping; names file, line and column.
     """
     try:
-        raw = parse_yaml(path.read_text())
+        raw = parse_yaml(regular_file(path).read_text())
     except yaml.YAMLError as problem:
         mark = getattr(problem, "problem_mark", None)
         place = f":{mark.line + 1}:{mark.column + 1}" if mark else ""

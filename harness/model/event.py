@@ -98,6 +98,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
+from fenceline.model.documents import parse_json
+
 #: Why a machine that was made safe stopped: its fencing device cut its power, its watchdog fired, it swallowed a pill.
 FENCED = frozenset({"fence", "watchdog", "sysrq"})
 
@@ -128,11 +130,15 @@ class Event:
             ValueError: the line is not an event.
         """
         try:
-            raw = json.loads(line)
-            return Event(int(raw["t_ns"]), raw["source"], raw["node"], raw["kind"], raw["data"],
-                         int(raw.get("late_ns", 0)))
-        except (KeyError, TypeError) as error:
+            raw = parse_json(line)
+            event = Event(int(raw["t_ns"]), raw["source"], raw["node"], raw["kind"], raw["data"],
+                          int(raw.get("late_ns", 0)))
+        except (KeyError, TypeError, OverflowError) as error:
             raise ValueError(f"not an event: {line[:120]!r} ({error!r})") from error
+        has_names = isinstance(event.source, str) and isinstance(event.kind, str) and isinstance(event.node, str | None)
+        if not has_names or not isinstance(event.data, dict):
+            raise ValueError(f"not an event: {line[:120]!r} (source, node and kind are strings, data is a mapping)")
+        return event
 
 
 def course_key(events: Iterable[Event]) -> str:

@@ -7,8 +7,9 @@ from typing import Annotated, Any, Self
 
 from pydantic import BeforeValidator, Field, SerializerFunctionWrapHandler, model_serializer, model_validator
 
+from fenceline.model.apt_source import AptSourceLine
 from fenceline.model.release import Release
-from fenceline.model.strict import Strict
+from fenceline.model.strict import AbsoluteGuestPath, SingleLine, Strict
 
 Package = Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")]
 
@@ -22,17 +23,18 @@ class Guest(Strict):
 
     release: Release = Field("bookworm", description="Debian's; whatever the host's is")
     packages: tuple[Package, ...] = Field((), description="what the image has beside its own")
-    debs: Annotated[tuple[str, ...], BeforeValidator(_several, json_schema_input_type=str | tuple[str, ...])] = Field(
+    debs: Annotated[tuple[SingleLine, ...],
+                    BeforeValidator(_several, json_schema_input_type=str | tuple[str, ...])] = Field(
         (), description="packages that you have as files, laid over the release's: a file, a folder of them, or "
                         "several; from where the topology's file is")
-    sources: tuple[Annotated[str, Field(pattern=r"^deb( \[.+\])? \S+ \S+( \S+)*$")], ...] = Field(
+    sources: tuple[AptSourceLine, ...] = Field(
         (), description="further archives, as lines of apt's sources.list: deb [trusted=yes] URI SUITE COMPONENT")
-    files: dict[Annotated[str, Field(pattern=r"^/\S+$")], str] = Field(
+    files: dict[AbsoluteGuestPath, str] = Field(
         default_factory=dict, description="files in the image, by their path")
     run: tuple[str, ...] = Field((), description="shell lines, run in the image when all else is in it; they begin and "
                                                  "end with the build: no daemon survives it")
-    image: str | None = Field(None, description="a disk of your own, qcow2 or raw, that boots by itself, in the place "
-                                                "of all that: see docs/own-image.md")
+    image: SingleLine | None = Field(None, description="a disk of your own, qcow2 or raw, that boots by itself, in the "
+                                                       "place of all that: see docs/own-image.md")
 
     @model_validator(mode="after")
     def _an_image_is_all(self) -> Self:

@@ -10,7 +10,7 @@ from pydantic import AfterValidator, Field, model_validator
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
 from fenceline.model.declared import AgentPart, Every, Extra, Words
 from fenceline.model.storage import on_a_disk, storage_kinds
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
 from fenceline.model.units import Duration
 
 
@@ -31,7 +31,7 @@ class Filesystem(on_a_disk(_Mounted)):
     """A file system on a disk of the topology's storage, by the word of one of its kinds, mounted where its service
     runs."""
 
-    mountpoint: Annotated[str, Field(pattern=r"^/[A-Za-z0-9/_.-]+$")] = "/srv/www"
+    mountpoint: Mountpoint = "/srv/www"
     options: str = "noatime"
     monitor: Duration = 5.0
     monitor_depth: Literal[0, 10, 20] = Field(20, description="OCF_CHECK_LEVEL: 10 reads the device, 20 writes a "
@@ -63,7 +63,7 @@ class Daemon(Strict):
                                             "in document_root, ocf:heartbeat:VirtualDomain for a virtual machine whose "
                                             "disk image is there")] = ""
     port: int = Field(80, ge=1, le=65535, description="absent: the daemon's usual one")
-    document_root: str | None = Field(None, description="absent: the mountpoint of the group's file system")
+    document_root: GuestPath | None = Field(None, description="absent: the mountpoint of the group's file system")
     sync: bool = Field(True, description="ledger, mariadb: what is acknowledged is on the disk; mariadb's "
                                          "innodb_flush_log_at_trx_commit=0 if not")
     real_servers: tuple[Name, ...] = Field((), description="haproxy: the machines that it hands requests to")
@@ -142,7 +142,7 @@ class NfsClient(Strict):
     """A machine that mounts the service's export and keeps a ledger on it, which tells what a client sees."""
 
     node: Name = Field(description="a machine with the role client")
-    mountpoint: Annotated[str, Field(pattern=r"^/[A-Za-z0-9/_.-]+$")] = "/mnt/nfs"
+    mountpoint: Mountpoint = "/mnt/nfs"
     port: int = Field(80, ge=1, le=65535, description="where the ledger is asked")
     timeo: Duration = Field(1.0, ge=0.1, description="time until a request is repeated")
     retrans: int = Field(2, ge=0)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import threading
 from typing import Any
 
 from fenceline.machines.protocol import AgentStream
+from fenceline.model.documents import parse_json
 from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
@@ -44,7 +44,7 @@ def parse_line(line: bytes) -> tuple[str, dict[str, Any]]:
         ValueError: it is none: noise on the serial port, or a kind or data that we don't know.
     """
     try:
-        raw = json.loads(line)
+        raw = parse_json(line)
         kind, data = raw["kind"], raw["data"]
         missing = [key for key in _KEYS[kind] if key not in data]
     except (ValueError, KeyError, TypeError) as error:

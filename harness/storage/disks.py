@@ -10,7 +10,9 @@ from pathlib import Path
 from types import MappingProxyType
 
 from fenceline.core.errors import HostError
+from fenceline.core.paths import confined, create_file
 from fenceline.daemons import tables
+from fenceline.model.strict import guest_path
 from fenceline.model.topology import Topology
 
 EXPORTED = "export"  # the folder of a file system that its service exports
@@ -47,24 +49,15 @@ def make_disk(path: Path, size: int, filesystem: str | None, label: str,
     text, or the path of a folder that is copied, or None: an empty folder.
 
     Raises:
-        HostError: cp or mkfs failed; the message has its words.
+        HostError: cp or mkfs failed; the message has its words. Or two names of ``content`` collide.
+        UnsafePathError: a name of ``content`` leads out of the disk.
     """
     with path.open("wb") as raw:
         raw.truncate(size)
     if filesystem:
         folder = path.with_suffix(".content")
         folder.mkdir(exist_ok=True)
-        for name, what in content.items():
-            if what is None:
-                (folder / name).mkdir()
-            elif isinstance(what, Path):
-                done = subprocess.run(["cp", "-a", "--sparse=always", str(what), str(folder / name)],
-                                      capture_output=True, text=True, check=False, timeout=120)
-                if done.returncode:
-                    raise HostError(f"the content of {label} can't be copied: {done.stderr.strip()}")
-            else:
-                (folder / name).parent.mkdir(parents=True, exist_ok=True)
-                (folder / name).write_text(what)
+        _fill(folder, label, content)
         # lazy initialisation would write for minutes in the background of every measurement
         # nor is anything left to chance or to the day: the same content gives the same disk
         own = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{label}.fenceline"))
@@ -72,10 +65,34 @@ def make_disk(path: Path, size: int, filesystem: str | None, label: str,
                     f"lazy_itable_init=0,lazy_journal_init=0,hash_seed={own}", "-d", str(folder), str(path)],
                    f"{label} ({size} bytes)")
         # mkfs copies the host's times, and nobody can set a ctime there
-        names = ["/", *(f"/{one.relative_to(folder)}".replace('"', '""') for one in folder.rglob("*"))]
+        names = ["/", *(_debugfs_name(file.relative_to(folder), label) for file in folder.rglob("*"))]
         _e2fsprogs(["debugfs", "-w", "-f", "-", str(path)], label,
                    "".join(f'sif "{name}" {time}time @{_MADE}\n' for name in names for time in "acm"))
     return path
+
+
+def _fill(folder: Path, label: str, content: Mapping[str, str | Path | None]) -> None:
+    for name, source in content.items():
+        try:
+            if source is None:
+                confined(folder, name).mkdir()
+            elif isinstance(source, Path):
+                done = subprocess.run(["cp", "-a", "--sparse=always", str(source), str(confined(folder, name))],
+                                      capture_output=True, text=True, check=False, timeout=120)
+                if done.returncode:
+                    raise HostError(f"the content of {label} can't be copied: {done.stderr.strip()}")
+            else:
+                create_file(folder, name, source)
+        except (FileExistsError, NotADirectoryError) as error:
+            raise HostError(f"{name} collides with another file of the disk {label}: rename one of them") from error
+
+
+def _debugfs_name(path: Path, label: str) -> str:
+    """Escape ``path`` for a debugfs script. Names also come from the guest image, and a line "!..." runs a shell."""
+    try:
+        return guest_path(f"/{path}").replace('"', '""')
+    except ValueError as error:
+        raise HostError(f"a file of the disk {label}: {error}") from error
 
 
 def _e2fsprogs(command: list[str], of: str, told: str = "") -> None:

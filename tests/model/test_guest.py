@@ -32,7 +32,7 @@ def test_a_nodes_guest_is_laid_over_the_topologys():
     ("web-iscsi", None, "trixie"),
     ("web-iscsi", {"guest": {"packages": ["a1"]}}, "trixie"),
     ("web-iscsi", {"guest": {"release": "sid"}}, "sid"),
-    ("web-iscsi", {"guest": {"image": "/own.qcow2"}}, "bookworm"),
+    ("web-iscsi", {"guest": {"image": "own.qcow2"}}, "bookworm"),
     ("web-upgrade", None, "bookworm"),
 ])
 def test_the_release_that_is_asked_for_is_that_of_who_says_nothing(name, changes, release):
@@ -47,12 +47,12 @@ def test_what_its_services_need_is_in_it():
 def test_debs_are_said_from_where_the_file_is(tmp_path):
     raw = yaml.safe_load(dump_topology(load_topology("web-iscsi")))
     raw["guest"] = {"debs": "build"}
-    raw["nodes"]["rs-01"]["guest"] = {"debs": ["one.deb", "/two.deb"]}
+    raw["nodes"]["rs-01"]["guest"] = {"debs": ["one.deb", str(tmp_path / "two.deb")]}
     path = tmp_path / "own.yaml"
     path.write_text(yaml.safe_dump(raw))
     topology = load_topology(str(path))
     assert topology.guest_of("rs-02").debs == (str(tmp_path / "build"),)
-    assert topology.guest_of("rs-01").debs == (str(tmp_path / "build"), str(tmp_path / "one.deb"), "/two.deb")
+    assert topology.guest_of("rs-01").debs == tuple(str(tmp_path / name) for name in ("build", "one.deb", "two.deb"))
     (tmp_path / "saved.yaml").write_text(dump_topology(topology))
     assert load_topology(str(tmp_path / "saved.yaml")) == topology
 

@@ -20,6 +20,7 @@ from fenceline.guest.base import seed_built_in
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Result, wait_for_answer
 from fenceline.machines.virtual.console import Console
+from fenceline.model.documents import parse_json
 
 _PROGRAM = "/usr/lib/fenceline/shell.py"
 _LOOK = 1.0  # s of virtual time between two looks whether somebody still waits
@@ -69,8 +70,10 @@ class CommandLine:
         *lines, self._rest = (self._rest + data).split(b"\n")
         for line in lines:
             try:
-                said = json.loads(line)
+                said = parse_json(line)
             except ValueError:
+                continue
+            if not isinstance(said, dict) or not isinstance(said.get("id"), int):
                 continue
             if said["id"] == 0:  # it has begun, or begun again: what it was asked before is lost
                 self._lose()

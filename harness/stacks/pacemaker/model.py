@@ -11,7 +11,7 @@ from pydantic import Field
 from fenceline.model.declared import Words
 from fenceline.model.machines import is_machine
 from fenceline.model.stack import STACKS, Quorum, StackModel
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.units import Duration
 
 if TYPE_CHECKING:
@@ -94,11 +94,11 @@ class Pacemaker(StackModel):
     resource_defaults: Words = Field(default_factory=dict, description="meta attributes that hold for all resources")
     operation_defaults: Words = Field(default_factory=dict, description="attributes that hold for all operations")
     ping: Ping | None = Field(None, description="who pings whom, and what follows from it")
-    config: str | None = Field(None, description="a folder with the cluster's own configuration, from where this file "
-                                                 "is, which is run as it is: cib.xml, corosync.conf, files/ (laid over "
-                                                 "every member) and setup.sh (run there at boot); what stands here of "
-                                                 "timing, quorum and fencing is then what is promised, and must be the "
-                                                 "same")
+    config: SingleLine | None = Field(
+        None, description="a folder with the cluster's own configuration, from where this file is, which is run as it "
+                          "is: cib.xml, corosync.conf, files/ (laid over every member) and setup.sh (run there at "
+                          "boot); what stands here of timing, quorum and fencing is then what is promised, and must be "
+                          "the same")
     ids: dict[Name, str] = Field(default_factory=dict, description="with config: the id that a service's group or "
                                                                    "resource has there, where it is not its name")
     down: list[str] = Field(default_factory=list, description="with config: resources and members that it keeps "

@@ -11,8 +11,11 @@ import dataclasses
 import re
 from pathlib import Path
 
+from fenceline.core.errors import FencelineError
+from fenceline.core.paths import confined
 from fenceline.guest.seed import Seed
 from fenceline.model.addressing import bmc_address, management_address, pdu_address
+from fenceline.model.documents import regular_file
 from fenceline.model.fencing import BMC_USER
 from fenceline.model.topology import Topology
 from fenceline.stacks.state import ClusterState
@@ -22,18 +25,27 @@ _MARKER = re.compile(r"@(bmc-user|bmc-password|(?:bmc|management|pdu) [A-Za-z0-9
 
 
 def text(topology: Topology, name: str, bmc_password: str) -> str | None:
-    """The file ``name`` of the folder with its markers filled in; None where it is not there."""
-    path = Path(topology.stack.config) / name
-    return _filled(topology, path.read_text(encoding="utf-8"), bmc_password) if path.is_file() else None
+    """The file ``name`` of the folder with its markers filled in; None where it is not there.
+
+    Raises:
+        FencelineError: It is a symbolic link that leads out of the folder, or is not text.
+    """
+    path = confined(Path(topology.stack.config), name)
+    if not path.is_file():
+        return None
+    try:
+        return _filled(topology, regular_file(path).read_text(encoding="utf-8"), bmc_password)
+    except UnicodeDecodeError as error:
+        raise FencelineError(f"{path} is not UTF-8 text: convert it, or remove it from stack.config") from error
 
 
 def seed_files(topology: Topology, seed: Seed, bmc_password: str) -> None:
     """Lays ``files/`` over the node of ``seed``, and has its boot run ``setup.sh``."""
-    root = Path(topology.stack.config) / FILES
+    root = confined(Path(topology.stack.config), FILES)
     for path in sorted(root.rglob("*")) if root.is_dir() else ():
         if path.is_file():
-            seed.add(f"/{path.relative_to(root)}", _filled(topology, path.read_text(encoding="utf-8"), bmc_password),
-                     path.stat().st_mode & 0o777)
+            name = path.relative_to(root)
+            seed.add(f"/{name}", text(topology, f"{FILES}/{name}", bmc_password), path.stat().st_mode & 0o777)
     lines = text(topology, SETUP, bmc_password)
     if lines is not None:
         seed.add("/etc/fenceline/own-setup.sh", lines, 0o755)

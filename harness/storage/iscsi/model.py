@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Literal
 
 from pydantic import Field
 
-from fenceline.model.strict import Name, Strict
+from fenceline.model.strict import Name, RelativeGuestPath, Strict
 from fenceline.model.units import Duration, Size
 
 
@@ -17,7 +17,7 @@ class Lun(Strict):
     size: Size = 64 * 2**20
     filesystem: Literal["ext3", "ext4", "gfs2", "ocfs2"] | None = Field(
         "ext4", description="made once, when the disk is new; gfs2 and ocfs2 are for all nodes at once")
-    files: dict[Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9_./-]*$")], str] = Field(
+    files: dict[RelativeGuestPath, str] = Field(
         default_factory=dict, description="text files that its file system has from the beginning; ext3 and ext4")
     clustered_lvm: bool = Field(False, description="a cluster file system is on a logical volume of a volume group "
                                                    "that all nodes share (lvmlockd)")

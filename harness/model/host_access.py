@@ -1,0 +1,121 @@
+"""The fields by which a topology reaches the host: paths that are read there, and code that runs there.
+
+A new field of either kind must be added to ``host_paths`` or ``executable_fields``.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+import tempfile
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
+
+from fenceline.core.project import TOPOLOGIES, enclosing_project
+from fenceline.core.trust import ALLOW_PATH
+from fenceline.model.apt_source import source_paths
+from fenceline.model.declared import AgentPart
+from fenceline.model.guest import Guest
+from fenceline.model.shape import Shape
+
+
+def _guests(topology: Shape) -> Iterator[tuple[str, Guest]]:
+    guests = {"guest": topology.guest, "upgrade": topology.upgrade,
+              **{f"nodes.{name}.guest": node.guest for name, node in topology.nodes.items()}}
+    return ((field, guest) for field, guest in guests.items() if guest is not None)
+
+
+def executable_fields(topology: Shape) -> dict[str, tuple[str, object]]:
+    """Return the fields whose content is executed on the host.
+
+    Returns:
+        For each field, such as ``nodes.rs-01.guest.run``, its kind (``run``) and its value. Empty fields are left out.
+    """
+    fields: dict[str, tuple[str, object]] = {
+        f"{field}.{kind}": (kind, value) for field, guest in _guests(topology)
+        for kind in ("run", "debs", "sources") if (value := getattr(guest, kind))}
+    for name, service in topology.services.items():
+        for index, resource in enumerate(service.group):
+            if isinstance(resource, AgentPart) and "command" in resource.ask:
+                fields[f"services.{name}.group.{index}.ask.command"] = ("command", resource.ask["command"])
+    return fields
+
+
+def image_paths(topology: Shape) -> Iterator[tuple[str, str]]:
+    """Yield (field, path) for each host file or folder that a guest image is made from."""
+    for field, guest in _guests(topology):
+        yield from ((f"{field}.debs", path) for path in guest.debs)
+        yield from ((f"{field}.sources", path) for line in guest.sources for path in source_paths(line))
+        if guest.image:
+            yield f"{field}.image", guest.image
+
+
+def host_paths(topology: Shape) -> Iterator[tuple[str, str]]:
+    """Yield (field, path) for each host file or folder that ``topology`` names."""
+    yield from image_paths(topology)
+    if config := getattr(topology.stack, "config", None):
+        yield "stack.config", config
+
+
+def named_folders(folder: Path | None, own: Sequence[Path] = ()) -> list[Path]:
+    """Return the folders that input may read from without ``--allow-path``, with symbolic links resolved.
+
+    These are the input file's folder, the project around it, and the user's project. The root, the home folder and
+    shared temporary folders never count: saving a file there does not offer all that they hold.
+
+    Args:
+        folder: The input file's folder, or None for a shipped file.
+        own: The topology folders of the user's project.
+    """
+    folders = [enclosing_project(start) for start in (Path.cwd(), *own)]
+    if folder is not None:
+        folder = _real(folder)
+        folders += [folder, folder.parent if folder.name == TOPOLOGIES else enclosing_project(folder)]
+    return [real for real in dict.fromkeys(_real(path) for path in folders if path) if not _is_shared(real)]
+
+
+def _is_shared(folder: Path) -> bool:
+    if any(_real(wide).is_relative_to(folder) for wide in (os.path.expanduser("~"), tempfile.gettempdir())):
+        return True
+    return folder.is_dir() and bool(folder.stat().st_mode & stat.S_ISVTX)
+
+
+def _real(path: str | Path) -> Path:
+    return Path(os.path.realpath(path))
+
+
+def is_inside(path: str | Path, folders: Iterable[Path]) -> bool:
+    """Return whether ``path`` lies in one of ``folders`` once all symbolic links are resolved."""
+    real = _real(path)
+    return any(real.is_relative_to(_real(folder)) for folder in folders)
+
+
+def path_problem(path: str | Path, folders: Sequence[Path]) -> str | None:
+    """Return why input may not read ``path``, with the remedy, or None if it may.
+
+    The path, and everything below it, must stay inside ``folders`` or a path given with ``--allow-path``. It need not
+    exist.
+    """
+    allowed = [*folders, *ALLOW_PATH.paths]
+    pending, visited = [Path(path)], set()
+    while pending:
+        entry = pending.pop()
+        real = _real(entry)
+        if not is_inside(real, allowed):
+            subject = f"{entry} is" if real == entry else f"{entry} leads to {real}, which is"
+            return (f"{subject} outside the folders that you named ({', '.join(map(str, folders)) or 'none'}): "
+                    f"copy it into your project, or allow it with {ALLOW_PATH.usage}")
+        if os.path.isdir(real) and real not in visited:
+            visited.add(real)
+            try:
+                with os.scandir(real) as children:
+                    pending += [Path(child) for child in children if not child.is_file(follow_symlinks=False)]
+            except OSError as error:
+                return f"{entry}: {error.strerror}"
+        elif _is_special(real) and not is_inside(real, ALLOW_PATH.paths):
+            return f"{entry} is a device, a pipe or a socket: remove it, or allow it with {ALLOW_PATH.usage}"
+    return None
+
+
+def _is_special(path: Path) -> bool:
+    return os.path.exists(path) and not os.path.isfile(path) and not os.path.isdir(path)

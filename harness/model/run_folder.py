@@ -1,0 +1,88 @@
+"""Files of a run folder. The folder may be somebody else's, so no symbolic link in it is followed out of it."""
+
+from __future__ import annotations
+
+import errno
+from pathlib import Path
+from typing import Any
+
+from pydantic import BaseModel, ConfigDict, Field, ValidationError
+
+from fenceline.core.paths import UnsafePathError, confined, create_file
+from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
+
+MAX_EVENT_LOG_BYTES = 2 * 2**30
+
+
+class _Given(BaseModel):
+    topology: str
+    changes: dict[str, Any] | None = None
+
+
+class _Facts(BaseModel):
+    """The types of the keys of run.json. Older runs lack some keys."""
+
+    model_config = ConfigDict(strict=True)
+
+    scenario: str = ""
+    origin: str = ""
+    topology: str = ""
+    driver: str = ""
+    driver_used: str | None = None
+    begun: str = ""
+    host: str = ""
+    host_kernel: str = ""
+    code: str = ""
+    tags: list[str] = []
+    seed: int | None = None
+    repetition: int = Field(1, ge=1)
+    point_ns: int = 0
+    versions: dict[str, str | None] | None = None
+    given: _Given | None = None
+
+
+def run_file(folder: Path, name: str) -> Path:
+    """Return the path of the file ``name`` of the run in ``folder``.
+
+    Raises:
+        OSError: If the file is a symbolic link that leads out of the folder.
+    """
+    try:
+        return confined(folder, name)
+    except UnsafePathError as error:
+        raise OSError(errno.ELOOP, "a symbolic link that leads out of the run folder: replace it with a copy",
+                      str(folder / name)) from error
+
+
+def read_run_file(folder: Path, name: str, max_bytes: int = MAX_DOCUMENT_BYTES) -> bytes:
+    """Return the content of the file ``name`` of the run in ``folder``.
+
+    Raises:
+        OSError: If it is missing, leads out of the folder, is not a regular file, or is larger than ``max_bytes``.
+    """
+    return regular_file(run_file(folder, name), max_bytes).read_bytes()
+
+
+def read_run_facts(folder: Path) -> dict[str, Any]:
+    """Return the mapping in the run.json of ``folder``. Each known key that is present has its proper type.
+
+    Raises:
+        OSError: See ``read_run_file``.
+        ValueError: If the file is not JSON, or a key has the wrong type.
+    """
+    facts = parse_json(read_run_file(folder, "run.json"))
+    try:
+        _Facts.model_validate(facts)
+    except ValidationError as error:
+        raise ValueError(errors_text(str(folder / "run.json"), error)) from error
+    return facts
+
+
+def write_run_file(folder: Path, name: str, content: str | bytes) -> Path:
+    """Write the file ``name`` directly in ``folder`` and return its path. A link of that name is replaced.
+
+    Raises:
+        OSError: If the file cannot be written.
+    """
+    (folder / name).unlink(missing_ok=True)
+    return create_file(folder, name, content)
