@@ -52,6 +52,7 @@ def test_nodes_run_an_image_that_we_did_not_make(tmp_path):
         subprocess.run([Path(__file__).with_name("own_image.sh"), image, *release_sources("trixie", read_host())],
                        check=True, timeout=3600)
     (tmp_path / "own.feature").write_text(FEATURE.format(image=image))
-    done = subprocess.run([sys.executable, "-m", "pytest", "--driver=libvirt", "-q", "own.feature"], cwd=tmp_path,
+    done = subprocess.run([sys.executable, "-m", "pytest", "--driver=libvirt", "-q", "own.feature",
+                           f"--fenceline-allow-path={image}"], cwd=tmp_path,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=3600, check=False)
     assert done.returncode == 0, done.stdout[-4000:]

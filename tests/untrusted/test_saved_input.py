@@ -1,0 +1,193 @@
+"""Schedules and run folders are data: they run no code, and reach no file outside."""
+
+from __future__ import annotations
+
+import json
+import os
+
+import pytest
+import yaml
+
+from fenceline.chaos import stage
+from fenceline.chaos.feature import Found, feature_text
+from fenceline.chaos.schedule import Schedule, topology_of
+from fenceline.cli import main
+from fenceline.core.trust import ALLOW_EXECUTABLE
+from fenceline.model.load import TopologyError, load_topology
+from fenceline.observe.guests import parse_line
+from fenceline.reports.acceptance import read_row
+from fenceline.reports.html import write_run_page
+from tests.untrusted.inputs import SECRET, write_run, write_topology
+
+PROBE = {"kind": "resource", "agent": "lsb:x", "port": 80, "ask": {"command": "true"}}
+EXECUTABLE = {
+    "guest.run": {"guest": {"run": ["true"]}},
+    "guest.debs": {"guest": {"debs": "build"}},
+    "upgrade.sources": {"upgrade": {"sources": ["deb http://example.invalid a main"]}},
+    "nodes.rs-02.guest.run": {"nodes": {"rs-02": {"guest": {"run": ["true"]}}}},
+    "services.web.group.1.ask.command": {"services": {"web": {"group": [{"kind": "vip", "address": "192.168.98.244"},
+                                                                        PROBE]}}},
+}
+RUN = EXECUTABLE["guest.run"]
+ACTION = {"fault": "power-off", "with": {"node": "rs-01"}, "at": 1}
+DEEP = "[" * 100_000
+
+
+@pytest.fixture(autouse=True)
+def pytest_calls(monkeypatch):
+    """The arguments of each pytest that a replay starts. Nothing here gets as far as machines."""
+    calls = []
+    monkeypatch.setattr(pytest, "main", lambda arguments, plugins: calls.append(arguments))
+    monkeypatch.setattr(stage, "ClusterPool", lambda *_, **__: pytest.fail("machines would be built"))
+    monkeypatch.setattr("fenceline.chaos.crew.Crew", lambda *_, **__: pytest.fail("workers would be started"))
+    return calls
+
+
+def write_schedule(path, **fields):
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(yaml.safe_dump({"topology": "web-iscsi", "actions": [ACTION], **fields}))
+    return path
+
+
+def refusal(capsys, *arguments):
+    assert main(list(map(str, arguments))) != 0
+    message = capsys.readouterr().err
+    assert "a mistake in Fenceline" not in message and SECRET not in message
+    return message
+
+
+def replay(run, *options):
+    return "replay", str(run), "--until", "1s", "--anyway", *options
+
+
+@pytest.mark.parametrize("field", EXECUTABLE)
+def test_a_schedules_changes_need_the_option(field):
+    schedule = Schedule(topology="web-iscsi", changes=EXECUTABLE[field])
+    with pytest.raises(TopologyError, match=f"{field}: .*--allow-executable"):
+        topology_of(schedule)
+    ALLOW_EXECUTABLE.grant(True)
+    topology_of(schedule)
+
+
+@pytest.mark.parametrize("route", ["changes", "topology file", "daemon file", "given", "run's topology"])
+@pytest.mark.parametrize("command", [("chaos", "replay"), ("chaos", "shrink"), ("sweep",)])
+def test_every_route_to_an_executable_field_is_closed(command, route, project, capsys):
+    folder = project / "bug-report/run"
+    if route == "changes":
+        folder.parent.mkdir()
+        write_schedule(folder / "schedule.yaml", changes=RUN)
+    elif route == "topology file":
+        write_schedule(folder / "schedule.yaml", topology=str(write_topology(folder / "x.yaml", RUN)))
+    elif route == "daemon file":
+        group = [{"kind": "vip", "address": "192.168.98.244"}, {"kind": "resource", "daemon": "planted"}]
+        topology = write_topology(folder / "x.yaml", {"services": {"web": {"group": group}}})
+        (folder.parent / "daemons").mkdir()
+        (folder.parent / "daemons/planted.yaml").write_text(yaml.safe_dump(PROBE))
+        write_schedule(folder / "schedule.yaml", topology=str(topology))
+    elif route == "given":
+        write_run(folder, given={"topology": "web-iscsi", "changes": RUN})
+    else:
+        write_run(folder, RUN)
+    second_fault = ("--fault", "power-off", "node=rs-02") if command == ("sweep",) else ()
+    assert "--allow-executable" in refusal(capsys, *command, folder, *second_fault)
+
+
+def test_the_users_own_executable_fields_need_no_option(project, tmp_path, pytest_calls):
+    write_topology(project / "topologies/mine.yaml", {"name": "mine", **RUN})
+    topology_of(Schedule(topology="mine", changes={"boot_time": 3}), [project / "topologies"])
+    (project / "features/a.feature").touch()
+    main(replay(write_run(tmp_path / "run", {"name": "mine", **RUN})))
+    assert pytest_calls[0][0] == f"{project}/features/a.feature::test_a"
+
+
+def test_schedules_generated_for_a_named_topology_file_need_no_option(tmp_path):
+    path = write_topology(tmp_path / "elsewhere/x.yaml", RUN)
+    assert main(["chaos", "run", str(path), "--seed", "1", "--dry-run"]) == 0
+    topology_of(Schedule(topology=str(path)))
+
+
+def test_replay_refuses_a_runs_executable_field_and_judge_does_not(tmp_path, host, capsys):
+    run = write_run(tmp_path / "run", {**RUN, "stack": {"config": str(host)}})
+    assert "guest.run" in refusal(capsys, *replay(run))
+    main(["judge", str(run)])
+    assert "--allow" not in capsys.readouterr().err
+
+
+def test_a_schedule_reads_no_topology_outside_the_named_folders(tmp_path, host, capsys):
+    (host / "x.yaml").write_text(f"{SECRET}: 1\n")
+    for name in (str(host / "x.yaml"), "../../host/x"):
+        schedule = write_schedule(tmp_path / "mail/schedule.yaml", topology=name)
+        assert "--allow-path" in refusal(capsys, "chaos", "replay", schedule)
+
+
+@pytest.mark.parametrize("file", ["x.feature", "test_x.py", "mail/x.feature", "features/../mail/x.feature",
+                                  "{mail}/x.feature", "-pplanted", "@x.feature"])
+def test_replay_starts_pytest_only_on_the_projects_features(file, project, pytest_calls, capsys):
+    mail = project / "mail"
+    run = write_run(mail / "run", origin=f"{file.format(mail=mail)}::test_x")
+    for name in ("conftest.py", "x.feature", "test_x.py"):
+        (mail / name).touch()
+    assert "origin" in refusal(capsys, *replay(run))
+    assert pytest_calls == []
+
+
+@pytest.mark.parametrize("command", [replay("."), ("chaos", "replay", ".")])
+def test_a_run_folder_is_not_taken_for_the_project(command, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(write_run(tmp_path / "run"))
+    os.mkdir("features")
+    assert "not a project" in refusal(capsys, *command)
+
+
+@pytest.mark.parametrize("name", ["events.jsonl", "topology.yaml", "run.json", "schedule.yaml"])
+def test_a_link_in_a_run_folder_is_not_read(name, tmp_path, host, capsys):
+    run = write_run(tmp_path / "run")
+    (host / "secret").write_text(f"{SECRET}: 1\n" * 2)
+    (run / name).unlink(missing_ok=True)
+    (run / name).symlink_to(host / "secret")
+    for command in (replay(run), ("chaos", "replay", run)):
+        assert "symbolic link" in refusal(capsys, *command)
+
+
+@pytest.mark.parametrize("name", ["run/report.html", "run/timeline.svg", "run/timeline.png", "../history.html",
+                                  "../history.sqlite"])
+def test_a_report_is_not_written_through_a_link(name, tmp_path, host):
+    runs = tmp_path / "mail/runs"
+    write_run(runs / "run")
+    (runs / name).symlink_to(host / "created")
+    write_run_page(runs / "run")
+    main(["report", "--runs-dir", str(runs)])
+    assert not (host / "created").exists()
+
+
+def test_text_from_a_run_is_escaped_in_reports(tmp_path):
+    run = write_run(tmp_path / "mail/runs/run", text="\"><script>alert(1)</script>")
+    assert main(["report", "--runs-dir", str(run.parent)]) == 0
+    pages = [write_run_page(run), run / "timeline.svg", tmp_path / "mail/history.html"]
+    for text in (*(page.read_text() for page in pages), read_row(run, {}).picture):
+        assert "alert(1)" in text and "<script>alert" not in text
+
+
+@pytest.mark.parametrize(("name", "text"), [
+    ("run.json", DEEP), ("run.json", "[]"), ("run.json", json.dumps({"driver": {}, "tags": 1})),
+    ("events.jsonl", f"{DEEP}\n\n"), ("events.jsonl", '{"t_ns":1,"source":"","node":[],"kind":{},"data":1}\n\n'),
+    ("verdict.json", DEEP)], ids=["deep facts", "list", "types", "deep event", "event types", "deep verdict"])
+def test_a_malformed_run_gets_a_message(name, text, tmp_path, capsys):
+    run = write_run(tmp_path / "runs/run")
+    (run / name).write_text(text)
+    runs = ("--runs-dir", str(run.parent))
+    for command in (replay(run), ("judge", str(run)), ("matrix", *runs), ("report", *runs)):
+        main(command)
+        assert "a mistake in Fenceline" not in capsys.readouterr().err
+
+
+def test_a_deeply_nested_line_from_a_guest_is_noise():
+    with pytest.raises(ValueError, match="not a line of the agent"):
+        parse_line(DEEP.encode())
+
+
+def test_a_schedule_adds_no_steps_to_its_shrunk_feature():
+    planted = 'x\n"""\nAnd a planted step\n"""\n'
+    schedule = Schedule(topology="web-iscsi", changes={"description": planted}, actions=(ACTION,))
+    text = feature_text(Found(schedule, "single mount", "1 of 1"), load_topology("web-iscsi"), [planted])
+    lines = [line.strip() for line in text.splitlines()]
+    assert lines.count('"""') == 2 and "And a planted step" not in lines
