@@ -31,7 +31,7 @@ from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.apt import debian_source, read_host
 from fenceline.machines.kinds import BootsOwnKernel, kinds_that
-from fenceline.machines.rootfs import RECIPE, ROOTFS_SIZE, ImageError, deb_files, make_rootfs, release_files
+from fenceline.machines.rootfs import OUTPUTS, RECIPE, ROOTFS_SIZE, ImageError, deb_files, make_rootfs, release_files
 from fenceline.model.guest import Guest
 
 FORMAT = 1  # raise it when the layout of a finished image folder changes
@@ -39,7 +39,6 @@ SPACE_NEEDED = 6 * 2**30  # bytes that a build wants free in the cache
 STALE = "build-"  # temporary folders begin with this
 _QCOW2 = b"QFI\xfb"  # how such a file begins: QEMU, docs/interop/qcow2
 _EXTERNAL_DATA_FILE = 1 << 2  # among its incompatible features
-_FILES = ("rootfs.ext4", "vmlinuz", "initrd", "packages.txt")
 PLAIN = Guest()  # what every cluster has that asks for nothing else
 
 
@@ -103,15 +102,16 @@ def recipe_key(guest: Guest = PLAIN) -> str:
 
 
 def _is_complete(folder: Path, facts: Mapping[str, Any]) -> bool:
-    # The drivers' kernels are in sub-folders. They have no recorded size, as patchelf changes it when the cache moves.
-    if any(map(is_truncated, [*folder.glob("*/*"), *folder.glob("*/lib/*")])):
+    # A driver's kernel is in a folder of its name. It has no recorded size: patchelf changes that when the cache moves.
+    kernels = [folder / driver for driver in kinds_that(BootsOwnKernel)]
+    if any(is_truncated(path) for kernel in kernels for path in (*kernel.glob("*"), *kernel.glob("lib/*"))):
         return False
     if "sizes" in facts:
         return has_sizes(folder, facts["sizes"])
     # built before sizes were recorded
     rootfs = folder / "rootfs.ext4"
     is_rootfs_cut = rootfs.exists() and rootfs.stat().st_size < ROOTFS_SIZE
-    return not is_rootfs_cut and not any(is_truncated(folder / name) for name in _FILES)
+    return not is_rootfs_cut and not any(is_truncated(folder / name) for name in OUTPUTS)
 
 
 def _load(folder: Path) -> GuestImage | None:
@@ -318,7 +318,7 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
             "key": key,
             "guest": guest.model_dump(mode="json", exclude_defaults=True),
             **{name: fact for kernel in kernels for name, fact in kernel.facts.items()},
-            "sizes": file_sizes(result, _FILES),
+            "sizes": file_sizes(result, OUTPUTS),
             "build_seconds": round(HOST_CLOCK.now() - begun, 1),
         }
         (result / "image.json").write_text(json.dumps(facts, indent=2) + "\n")

@@ -18,6 +18,7 @@ from fenceline.core.paths import create_file
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.apt import read_host, release_sources
 from fenceline.machines.kinds import ImageKernel
+from fenceline.model.apt_source import source_paths
 from fenceline.model.guest import Guest
 
 RECIPE = Path(__file__).with_name("recipe")
@@ -111,12 +112,15 @@ def make_rootfs(
     create_file(layer, "hook.sh", _hook(layer, scratch, kernels, packages, install_script), 0o755)
     scratch.mkdir()
     outputs = [create_file(result, name, "") for name in OUTPUTS]
-    sources = [*release_sources(guest.release, read_host()), *guest.sources]
+    host_sources = release_sources(guest.release, read_host())
+    sources = [*host_sources, *guest.sources]
+    # Of the guest's sources, only the paths that were checked when its topology was loaded are shown to apt.
+    local_paths = [*_local_paths(host_sources), *(Path(path) for line in guest.sources for path in source_paths(line))]
     offline = Sandbox(cached=[layer], writable=[scratch], acts_as_root=True, processes=1024,
                       environment={"TMPDIR": str(scratch), "LC_ALL": "C.UTF-8"})
     online = replace(
         offline, shares_network=True, cached=[layer, *(kernel.modules for kernel in kernels)],
-        readable=[path for path in (*_HOST_FILES_FOR_APT, *_local_paths(sources)) if path.exists()],
+        readable=[path for path in (*_HOST_FILES_FOR_APT, *local_paths) if path.exists()],
         environment={**offline.environment, **{name: os.environ[name] for name in _PROXIES if name in os.environ}})
     exporting = replace(offline, readable=[Path("/etc/mke2fs.conf")], writable=[scratch, *outputs])
     stages = _Stages(progress)
@@ -153,7 +157,7 @@ def _mmdebstrap(guest: Guest, packages: PackageList, hook: Path, sources: Sequen
 
 
 def _local_paths(sources: Sequence[str]) -> list[Path]:
-    """The repositories and keyrings on this host that lines of a sources.list name."""
+    """The repositories and keyrings on this host that the host's own sources name."""
     return [Path(path) for line in sources for path in re.findall(r"\b(?:file:|copy:|signed-by=)/*(/[^\s\]]+)", line)]
 
 

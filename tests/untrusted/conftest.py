@@ -14,6 +14,7 @@ def project(tmp_path, monkeypatch):
     """The project that the user stands in. No option is given, and what a test grants or declares ends with it."""
     for variable in (*(permission.variable for permission in trust.PERMISSIONS), "FENCELINE_NAMED_TOPOLOGIES"):
         monkeypatch.setenv(variable, "")
+    monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     DAEMONS.load()
     monkeypatch.setattr(DAEMONS, "_there", dict(DAEMONS))
     root = tmp_path / "project"

@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+from fenceline.core.places import cache_dir
 from fenceline.daemons.virtual_machine.program import program
 from fenceline.machines import image
 from fenceline.machines.rootfs import ROOTFS_SIZE
@@ -19,10 +20,9 @@ ELF = "/bin/true"
 BZIMAGE = (bytes(0x1F1) + b"\1\0\0\x40\0\0\0" + bytes(10) + b"HdrS").ljust(2048, b"\0")
 
 
-@pytest.fixture(autouse=True)
-def cache(tmp_path, monkeypatch):
-    monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
-    return tmp_path / "cache"
+@pytest.fixture
+def cache():
+    return cache_dir()
 
 
 def truncate(path):

@@ -260,7 +260,7 @@ def test_no_mutant_of_a_schedule_reaches_the_host(attempt, host):
     originals += [{"topology": "web-iscsi", "actions": [{"fault": fault, "with": values, "after": "fencing starts"}]}
                   for fault, values in {"config-change": {"key": "cluster-delay", "value": "61s"},
                                         "package-upgrade": {"node": "rs-01", "package": "corosync"},
-                                        "partition": {"groups": [["rs-01"], ["rs-02"]]}}.items()]
+                                        "partition": {"groups": [["rs-01"], ["rs-02"]], "networks": ["heartbeat"]}}.items()]
     originals.append({"topology": "web-iscsi", "actions": [{"fault": "hang", "with": {"node": "rs-01"}, "at": 1}],
                       "changes": {"guest": {"files": {"/etc/x": "x"}}, "stack": {"config": "adopted"},
                                   "storage": RARE_FIELDS[0]["storage"]}})

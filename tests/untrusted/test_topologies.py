@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
 
 import pytest
 
@@ -63,13 +62,15 @@ def test_the_writers_refuse_what_did_not_pass_the_model(tmp_path, host):
     assert (host / "secret").read_text() == SECRET
 
 
-def test_a_guest_file_is_not_written_through_a_link_in_the_image(tmp_path, host):
-    root = tmp_path / "root"
-    root.mkdir()
-    (root / "awk").symlink_to(host / "secret")
-    _, lines = rootfs._lay_out(tmp_path / "layer", Guest(files={"/awk": "overwritten"}), rootfs.PackageList((), ()))
-    subprocess.run(["sh", "-c", lines], env={**os.environ, "root": str(root)}, check=True, timeout=30)
-    assert (host / "secret").read_text() == SECRET
+def test_the_build_sees_no_host_path_that_is_hidden_in_a_remote_uri(tmp_path, host, monkeypatch):
+    sandboxes = []
+    monkeypatch.setattr(rootfs, "release_sources", lambda *_: [])
+    monkeypatch.setattr(rootfs, "_run_logged", lambda sandbox, *_: sandboxes.append(sandbox))
+    for name in ("work", "result"):
+        (tmp_path / name).mkdir()
+    guest = Guest(sources=(f"deb http://a/file:{host} ./", f"deb file:{tmp_path}/work ./"))
+    rootfs.make_rootfs(tmp_path / "work", tmp_path / "result", [], tmp_path / "log", print, guest)
+    assert tmp_path / "work" in sandboxes[0].readable and host not in sandboxes[0].readable
 
 
 def test_a_file_name_from_the_image_runs_no_debugfs_command(tmp_path, project):
