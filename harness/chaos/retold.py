@@ -27,9 +27,11 @@ def schedule_of_run(folder: Path) -> Schedule:
     try:
         facts = read_run_facts(folder)
         events, topology = load_run(folder)
-    except (OSError, ValueError) as error:
+    except FileNotFoundError as error:
         raise ScheduleError(f"{folder}: neither a schedule nor a run is in it: name a schedule's file, or the run "
-                            "folder of an episode or of a scenario", str(error)) from error
+                            "folder of an episode or of a scenario") from error
+    except (OSError, ValueError) as error:
+        raise ScheduleError(f"{folder}: its run can't be read: {error}") from error
     ready = next((event for event in events if event.kind == "ready"), None)
     if ready is None:
         raise ScheduleError(f"{folder}: its cluster never was ready: there is no course to play again")

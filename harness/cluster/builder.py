@@ -147,7 +147,7 @@ class Plan:
         self._seed(node).write(path)
         nics = tuple(Nic(network, self.fabric.mac(node, network), self.fabric.bridge(network),
                          self.fabric.tap(node, network)) for network in topology.networks_of(node))
-        # no node name has a dot, so a node called "libvirt" or "hosts" does not get that file of the cluster's
+        # no node name has a dot, so the folder cannot coincide with a file of the cluster or of its driver
         folder = self.folder / f"{node}.d"
         return MachineSpec(node, settings.memory, nics, path, folder, self.consoles / f"{node}.log", disks,
                            topology.boot_time or self.driver.boot_time, self.images[node], settings.role == "storage")

@@ -48,8 +48,8 @@ RARE_FIELDS = [
      "stack": {"config": "adopted", "ids": {"web": "g"}, "down": ["x"], "properties": {"a": "b"}}},
     {"nodes": {"rs-01": {"guest": {"image": "adopted/cib.xml"}}},
      "services": {"web": {"group": [{"kind": "vip", "address": "192.168.98.244"}, {
-         "kind": "resource", "agent": "ocf:heartbeat:x", "port": 80, "process": "x", "ask": {"http": "/"}, "setup": ["true"],
-         "parameters": {"a": "b"}, "files": {"/etc/x": "x"}, "packages": ["less"]}]}}},
+         "kind": "resource", "agent": "ocf:heartbeat:x", "port": 80, "process": "x", "ask": {"http": "/"},
+         "setup": ["true"], "parameters": {"a": "b"}, "files": {"/etc/x": "x"}, "packages": ["less"]}]}}},
 ]
 
 
@@ -143,8 +143,7 @@ class Observer:
             output, host = self.folders
             path = Path(os.path.realpath(arguments[0]))
             is_write = event in self.WRITES or (event == "open" and arguments[2] & (os.O_WRONLY | os.O_RDWR))
-            is_bytecode = "pycache" in str(path)
-            if path.is_relative_to(host) or (is_write and not is_bytecode and not path.is_relative_to(output)):
+            if path.is_relative_to(host) or (is_write and not path.is_relative_to(output)):
                 self.violations.append(f"{event} {path}")
 
     def run(self, command, input="", **_):
@@ -175,6 +174,7 @@ def attempt(observer, project, host, tmp_path, monkeypatch):
     for name in ("build/a.deb", "adopted/cib.xml", "adopted/files/etc/x"):
         (project / name).parent.mkdir(parents=True, exist_ok=True)
         (project / name).touch()
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
     monkeypatch.setattr(subprocess, "run", observer.run)
     monkeypatch.setattr(tables, "extract", lambda image, folder: None)
     monkeypatch.setattr("fenceline.daemons.virtual_machine.machine.program", lambda: b"")
@@ -260,7 +260,8 @@ def test_no_mutant_of_a_schedule_reaches_the_host(attempt, host):
     originals += [{"topology": "web-iscsi", "actions": [{"fault": fault, "with": values, "after": "fencing starts"}]}
                   for fault, values in {"config-change": {"key": "cluster-delay", "value": "61s"},
                                         "package-upgrade": {"node": "rs-01", "package": "corosync"},
-                                        "partition": {"groups": [["rs-01"], ["rs-02"]], "networks": ["heartbeat"]}}.items()]
+                                        "partition": {"groups": [["rs-01"], ["rs-02"]],
+                                                      "networks": ["heartbeat"]}}.items()]
     originals.append({"topology": "web-iscsi", "actions": [{"fault": "hang", "with": {"node": "rs-01"}, "at": 1}],
                       "changes": {"guest": {"files": {"/etc/x": "x"}}, "stack": {"config": "adopted"},
                                   "storage": RARE_FIELDS[0]["storage"]}})
