@@ -140,6 +140,7 @@ def _mmdebstrap(guest: Guest, packages: PackageList, hook: Path, sources: Sequen
         "--variant=minbase",
         "--architectures=amd64",
         "--format=null",
+        "--skip=cleanup",  # the hook has copied the system by then, and the recipe has removed what the cleanup needs
         '--aptopt=APT::Install-Recommends "false"',
         # A mirror of stored packages may be older than its own signature's term.
         '--aptopt=Acquire::Check-Valid-Until "false"',
