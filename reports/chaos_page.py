@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import html
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from fenceline.reports.pages import render
 from fenceline.reports.stats import distribution
+from fenceline.reports.untrusted import safe_svg
 
 
 @dataclass(frozen=True)
@@ -59,13 +58,4 @@ def _words(seconds: Sequence[float]) -> str:
 
 def picture_of(folder: Path, number: int) -> str:
     """The picture in a run ``folder``, with names of its own so that many of them may stand on one page; "" without."""
-    try:
-        text = (folder / "timeline.svg").read_text()
-    except OSError:
-        return ""
-    text = re.sub(r"<\?xml[^>]*\?>", "", text)
-    for identity in sorted(set(re.findall(r'\bid="([^"]+)"', text))):
-        own = html.escape(f"e{number}-{identity}")
-        text = (text.replace(f'id="{identity}"', f'id="{own}"').replace(f"url(#{identity})", f"url(#{own})")
-                .replace(f'href="#{identity}"', f'href="#{own}"'))
-    return text
+    return safe_svg(folder / "timeline.svg", f"e{number}-")
