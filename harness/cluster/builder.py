@@ -81,7 +81,8 @@ def open_journal(identity: str, undo: ExitStack) -> Journal:
 
     def close() -> None:
         # what could not be removed stays written down, for `fenceline reap`; faults went with their machines
-        left = [entry for entry in open_entries(journal.path) if entry.kind != "fault"]
+        left = [entry for entry in open_entries(journal.path)
+                if entry.kind != "fault" and entry.id not in journal.undone]
         journal.close(remove=not left)
     undo.callback(close)
     return journal

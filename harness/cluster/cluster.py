@@ -18,7 +18,9 @@ from fenceline.cluster.logs import GuestLogs
 from fenceline.cluster.services import Services
 from fenceline.cluster.waits import Waits
 from fenceline.core.clock import Clock
-from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, MachineError
+from fenceline.core.disk_space import is_caused_by_full_disk
+from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, HostError, MachineError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.core.wait import LOOK_AGAIN, until
 from fenceline.faults.site import Faults
@@ -146,7 +148,7 @@ class Cluster:
         wire = WireObserver(self.fabric, topology, self.log, self.loop)
         writes = WriteObserver(self.fabric, topology, self.log, self.loop)
         self.capture = Capture(self.fabric, topology)
-        self._undo.callback(self.capture.stop)
+        self._undo.callback(self._stop_capture)
         self.ledger = LedgerClient(self.fabric, topology, self.log, self.loop)
         host = HostObserver(lambda: {node: machine.processes() for node, machine in self.machines.items()}, self.log)
         for observer in (self.client, self.routed_client, wire, writes, self.ledger, host):
@@ -293,8 +295,16 @@ class Cluster:
 
     # -- the end -------------------------------------------------------------------------------------------
 
+    def _stop_capture(self) -> None:
+        try:
+            self.capture.stop()
+        except HostError as error:
+            if not is_caused_by_full_disk(error):  # the run that lost its capture is not judged
+                raise
+
     def down(self) -> None:
         """Removes the cluster: machines, BMCs, observers, namespace, files, and at last the journal."""
-        if not self._is_down:
-            self._is_down = True
-            self._undo.close()
+        with uninterrupted():
+            if not self._is_down:
+                self._is_down = True
+                self._undo.close()

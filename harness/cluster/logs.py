@@ -24,7 +24,16 @@ class GuestLogs:
                 link.symlink_to(os.path.relpath(self._cluster.consoles / f"{node}.log", folder))
 
     def collect(self, folder: Path) -> None:
-        """Copies the guests' cluster logs into ``folder``/NODE/; what can't be had is said in a file there."""
+        """Copies the guests' cluster logs into ``folder``/NODE/; what can't be had is said in a file there.
+
+        A folder that cannot be written is reported as progress: it must not cost the run its verdict.
+        """
+        try:
+            self._collect(folder)
+        except OSError as error:
+            self._cluster.progress(f"{folder}: the guests' logs are incomplete: {error.strerror}")
+
+    def _collect(self, folder: Path) -> None:
         cluster = self._cluster
         for node in cluster.topology.service_nodes:
             target = folder / node

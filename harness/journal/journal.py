@@ -7,6 +7,7 @@ lives, so that ``reap`` can tell a dead run from a living one without trusting a
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import fcntl
 import json
@@ -48,6 +49,8 @@ class Journal:
         self.path = path
         self._lock = threading.Lock()
         self._next = 0
+        #: The entries that were undone, also those that the file had no space to record.
+        self.undone: set[int] = set()
         self._is_torn = False  # the last line on disk was cut short
         try:
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -75,8 +78,9 @@ class Journal:
             return self._next
 
     def done(self, entry: int) -> None:
-        """The entry has been undone."""
-        with self._lock:
+        """The entry has been undone. A full disk must not stop a teardown, and undoing an entry twice is harmless."""
+        with self._lock, contextlib.suppress(HostError):
+            self.undone.add(entry)
             self._write({"op": "done", "id": entry})
 
     def close(self, remove: bool) -> None:

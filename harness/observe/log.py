@@ -145,6 +145,8 @@ class EventLog:
 
     def _open(self, path: Path | None) -> None:
         self.path = path
+        #: Why the segment's file ended early. A full disk may have left no space to say so in the file.
+        self.write_failure: str | None = None
         self._file = None if path is None else LogFile(path, self._failed, self.clock)
         self._in_file: int | None = None  # events of the segment that are in its file, once that has ended
 
@@ -164,3 +166,4 @@ class EventLog:
         self._file, self._in_file = None, file.written
         if file.broken is not None:
             self._events.insert(file.broken_at, file.broken)
+            self.write_failure = file.broken.data["reason"]

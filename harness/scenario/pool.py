@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable
 from pathlib import Path
 
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import FencelineError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.faults import FaultControl
 from fenceline.machines.drivers import make_clock
@@ -110,9 +112,11 @@ class ClusterPool:
     def close(self) -> None:
         """Takes the standing cluster down."""
         if self._cluster is not None:
-            self.progress(f"{self._cluster.topology.name}: taken down")
-            cluster, self._cluster = self._cluster, None
-            cluster.down()
+            with uninterrupted():
+                cluster, self._cluster = self._cluster, None
+                with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on a full disk
+                    self.progress(f"{cluster.topology.name}: taken down")
+                cluster.down()
 
 
 def prepare(cluster: Cluster) -> None:

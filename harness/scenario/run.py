@@ -7,24 +7,25 @@ which versions, seed), ``topology.yaml``, ``events.jsonl``, ``verdict.json``, ``
 
 from __future__ import annotations
 
-import contextlib
 import json
 import platform
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 from fenceline.core.code import code_key
+from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full, replace_file
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
+from fenceline.core.interrupts import uninterrupted
 from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image import find_image, recipe_key
 from fenceline.model.event import course_key
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Judgement
+from fenceline.model.verdict import Finding, Judgement, Verdict
 from fenceline.observe.log import EventLog
 
 
@@ -83,10 +84,10 @@ class Run:
         """Begins the log's segment of this run and writes down what is about to be run."""
         self.topology = topology
         self.log.switch(self.folder / "events.jsonl")
-        (self.folder / "topology.yaml").write_text(dump_topology(topology))
+        replace_file(self.folder / "topology.yaml", dump_topology(topology))
         # said now: a cluster that never stands is to be had again, too
         played = played_with(self.info.driver, topology) if self.log.clock.is_repeatable else {}
-        (self.folder / "run.json").write_text(json.dumps(played | {
+        replace_file(self.folder / "run.json", json.dumps(played | {
             "scenario": self.info.scenario, "origin": self.info.origin, "tags": list(self.info.tags),
             "seed": self.info.seed, "driver": self.info.driver, "topology": topology.name,
             "begun": datetime.now(UTC).isoformat(timespec="seconds"),
@@ -100,7 +101,7 @@ class Run:
     def note(self, **facts: Any) -> None:
         """Adds ``facts`` to run.json: what is known only when the cluster stands."""
         path = self.folder / "run.json"
-        path.write_text(json.dumps(json.loads(path.read_text()) | facts, indent=1) + "\n")
+        replace_file(path, json.dumps(json.loads(path.read_text()) | facts, indent=1) + "\n")
 
     def watch(self, cluster: Any) -> None:
         """The cluster stands: writes down what it runs on, and begins the captures of this run."""
@@ -123,23 +124,42 @@ class Run:
 
     def broken(self, error: BaseException) -> None:
         """The harness or its host failed, or the cluster never came to be what was waited for (``awaited``)."""
+        if is_caused_by_full_disk(error):
+            error = DiskFullError(self.folder)
         message = error.message if isinstance(error, FencelineError) else f"{type(error).__name__}: {error}"
         awaited = {"awaited": True} if isinstance(error, ClusterError | Timeout) else {}
         self.log.record("scenario", None, "broken", {"reason": message, **awaited})
 
     def end(self) -> Judgement:
-        """Closes the scenario, judges the whole log and writes the verdict down."""
+        """Close the scenario, judge the whole log and write the verdict down.
+
+        A run whose evidence could not be written is never PASS.
+        """
+        if is_full(self.folder):  # consoles and captures lose data without an error
+            self.broken(DiskFullError(self.folder))
         self.log.record("scenario", None, "scenario.end", {})
         assert self.topology is not None
-        events = self.log.seal()
-        self.judgement = judge(events, self.topology)
-        if self.log.clock.is_repeatable:
-            self.bursts = sum(event.kind == "burst" for event in events)
-            self.note(course=course_key(events), traffic=self.log.clock.traffic, bursts=self.bursts)
-        path = self.folder / "verdict.json"
-        try:
-            path.write_text(judgement_to_json(self.judgement))
-        except OSError:  # a full disk, of which the log tells; half a verdict is none
-            with contextlib.suppress(OSError):
-                path.unlink(missing_ok=True)
-        return self.judgement
+        with uninterrupted():
+            events = self.log.seal()
+            judgement = judge(events, self.topology)
+            if (failure := self.log.write_failure) is not None:
+                judgement = _without_evidence(judgement, failure)
+            try:
+                if self.log.clock.is_repeatable:
+                    self.bursts = sum(event.kind == "burst" for event in events)
+                    self.note(course=course_key(events), traffic=self.log.clock.traffic, bursts=self.bursts)
+                replace_file(self.folder / "verdict.json", judgement_to_json(judgement))
+            except OSError as error:
+                if judgement.verdict is not Verdict.FAIL:
+                    reason = f"{self.folder}: can't write the verdict: {error.strerror}"
+                    judgement = _without_evidence(judgement, reason)
+            self.judgement = judgement
+        return judgement
+
+
+def _without_evidence(judgement: Judgement, reason: str) -> Judgement:
+    """Return ``judgement`` as BROKEN for ``reason``, unless that is its reason already."""
+    if judgement.verdict is Verdict.BROKEN and reason in judgement.reason:
+        return judgement
+    return replace(judgement, verdict=Verdict.BROKEN,
+                   findings=(Finding("evidence", Verdict.BROKEN, reason), *judgement.findings))

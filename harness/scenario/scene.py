@@ -138,6 +138,9 @@ class Scene:
         if self._cluster is not None:
             try:
                 self._close(self._cluster, error)
+            except KeyboardInterrupt as interrupt:
+                self._interrupted(interrupt)
+                raise
             except Exception as failure:  # whatever it is, it must not cost the verdict
                 self.run.broken(failure)
         judgement = self.run.end()

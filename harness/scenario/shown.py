@@ -13,7 +13,7 @@ from fenceline.model.verdict import Judgement, Verdict
 from fenceline.scenario.names import row_of
 from fenceline.scenario.options import option
 
-_FIGURES = "fenceline_outage_s"  # the name of the property that carries a scenario's figure, also from a worker
+FIGURES = "fenceline_outage_s"  # the name of the property that carries a scenario's figure, also from a worker
 
 
 class Say:
@@ -54,6 +54,7 @@ def show(item: pytest.Function, scene: object, judgement: Judgement, failed: boo
     verdict = findings_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
     text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {scene.run.folder}"])
     item.add_report_section("call", "fenceline", text)
+    _remember(item, scene, judgement)
     if failed and scene.has_cluster:
         scene.cluster.guest_logs.collect(scene.run.folder / "logs")
     for line in text.splitlines():
@@ -65,7 +66,6 @@ def show(item: pytest.Function, scene: object, judgement: Judgement, failed: boo
         go_on_unless_interrupted(error)
         scene.say(f"no report.html in the run folder: {error!r}")
     attach_run(scene.run.folder, judgement)
-    _remember(item, scene, judgement)
 
 
 def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]:
@@ -74,7 +74,7 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
     found: dict[tuple[str, str], list[float]] = {}
     for report in reports:
         for name, value in report.user_properties:
-            if name == _FIGURES:
+            if name == FIGURES:
                 test, title, seconds = value
                 found.setdefault((test, title), []).append(seconds)
     repeated = [(title, values) for (_, title), values in found.items() if len(values) > 1]
@@ -93,7 +93,7 @@ def _remember(item: pytest.Function, scene: object, judgement: Judgement) -> Non
     """The run's figures into the history, and those of what is repeated for the summary."""
     outage = max(judgement.failovers, key=lambda one: one.seconds, default=None)
     if judgement.verdict is Verdict.PASS and outage is not None and outage.end_ns is not None:
-        item.user_properties.append((_FIGURES, (item.nodeid.partition("[")[0], _title(item, scene), outage.seconds)))
+        item.user_properties.append((FIGURES, (item.nodeid.partition("[")[0], _title(item, scene), outage.seconds)))
     into_history(item.config, scene.run.folder, scene.say)
 
 

@@ -105,10 +105,10 @@ def test_what_fails_when_looking_back_costs_no_verdict(run):
 def test_a_verdict_that_can_not_be_written_is_a_verdict(run, monkeypatch):
     run.begin(logs.topology(), {})
 
-    def full(path, text):
-        path.write_bytes(text.encode()[:10])
+    def full(path, content):
+        path.write_text(content.decode()[:10])
         raise OSError(28, "No space left on device")
-    monkeypatch.setattr(Path, "write_text", full)
+    monkeypatch.setattr(Path, "write_bytes", full)
     assert run.end().verdict is not Verdict.PASS
     assert not (run.folder / "verdict.json").exists()
 

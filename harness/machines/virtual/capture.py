@@ -5,6 +5,7 @@ from __future__ import annotations
 import struct
 from pathlib import Path
 
+from fenceline.core.errors import HostError
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.frames import Frame
 from fenceline.machines.virtual.switch import Port, Switch
@@ -20,6 +21,7 @@ class PcapFile:
     def __init__(self, calendar: Calendar, switch: Switch, path: Path, snap: int, size: int) -> None:
         self._calendar, self._switch, self._path, self._snap, self._size = calendar, switch, path, snap, size
         self._number = 0
+        self._error: OSError | None = None
         path.parent.mkdir(parents=True, exist_ok=True)
         self._open()
         switch.passing.append(self._take)
@@ -31,14 +33,28 @@ class PcapFile:
     def _take(self, port: Port, frame: Frame) -> None:
         seconds, nanoseconds = divmod(self._calendar.epoch + self._calendar.now, 1_000_000_000)
         data = frame.data[:self._snap]
-        self._file.write(struct.pack("<IIII", seconds, nanoseconds, len(data), len(frame.data)) + data)
-        if self._file.tell() > self._size:
-            self._file.close()
-            self._number += 1
-            self._open()
+        if self._error is not None:
+            return
+        try:
+            self._file.write(struct.pack("<IIII", seconds, nanoseconds, len(data), len(frame.data)) + data)
+            if self._file.tell() > self._size:
+                self._file.close()
+                self._number += 1
+                self._open()
+        except OSError as error:  # the switch must go on forwarding
+            self._error = error
 
     def stop(self) -> None:
-        """Closes the file. May be repeated."""
+        """Closes the file. May be repeated.
+
+        Raises:
+            HostError: If the capture is incomplete because it could not be written.
+        """
         if self._take in self._switch.passing:
             self._switch.passing.remove(self._take)
-            self._file.close()
+            try:
+                self._file.close()
+            except OSError as error:
+                self._error = error
+            if self._error is not None:
+                raise HostError(f"{self._path}: can't write the capture: {self._error.strerror}") from self._error
