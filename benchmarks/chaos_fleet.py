@@ -44,7 +44,8 @@ def main(arguments: list[str]) -> int:
         int(arguments[0]), 10000)
     fleet._HERE["identity"] = IDENTITY
     with tempfile.TemporaryDirectory() as base, dask.config.set(QUIET), distributed.LocalCluster(
-            n_workers=workers, threads_per_worker=1, processes=False, dashboard_address=None, memory_limit=0,
+            n_workers=workers, threads_per_worker=1, processes=False, protocol="tcp", host="127.0.0.1",
+            dashboard_address=None, memory_limit=0,
             resources={fleet.CLUSTER: 1}, silence_logs=logging.ERROR) as cluster:
         ledger = Ledger(Path(base), Plan(topologies=("x",)))
         crew = fleet.Fleet(cluster.scheduler_address, IDENTITY, print, fake)

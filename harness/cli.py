@@ -43,7 +43,7 @@ def make_parser() -> argparse.ArgumentParser:
     chaos.add_sweep(commands)
     runs.add_history(commands)
     chaos.add_chaos(commands)
-    chaos.add_worker(commands)
+    chaos.add_fleet(commands)
     host.add_reap(commands)
     runs.add_topology(commands)
     adopt.add_import(commands)

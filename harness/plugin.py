@@ -17,6 +17,14 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from fenceline.core import trust
+from fenceline.core.disk_space import (
+    DiskFullError,
+    is_caused_by_full_disk,
+    is_full,
+    reporting_full_disk,
+    reports_full_disk,
+    require_space,
+)
 from fenceline.core.errors import ClusterSilent, FencelineError, Undecided
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.featurefile import FeatureFile, by_cluster, collect
@@ -89,7 +97,7 @@ def _spread(config: pytest.Config) -> None:
     where, allure, say = _elsewhere(config), config.getoption("--alluredir", None), Say(config)
     options = given(config, "seed", "repeat", "rebuild", "release")
     if option(config, "scheduler"):
-        join = functools.partial(Fleet, where, identity(), say, run_here)
+        join = functools.partial(Fleet, where, identity(), say, run_here, option(config, "certificates"))
         options += given(config, "driver", "libvirt-uri")
     else:
         join = functools.partial(Hypervisor, where, identity(), say)
@@ -218,8 +226,10 @@ def _end_on_sigterm(config: pytest.Config) -> None:
         for worker in config.stash.get(_WORKERS, []):
             signal_child(worker, signal.SIGTERM)
         raise Terminated("SIGTERM")
-    signal.signal(signal.SIGTERM, end)
-    config.add_cleanup(lambda: signal.signal(signal.SIGTERM, signal.SIG_DFL))
+    for number in (signal.SIGTERM, signal.SIGHUP):  # SIGHUP: the terminal was closed
+        if signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, end)
+            config.add_cleanup(functools.partial(signal.signal, number, signal.SIG_DFL))
 
 
 @pytest.fixture(scope="session")
@@ -234,6 +244,7 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[object]:
     pool = ClusterPool(options, Progress(Say(config)), reuse=not option(config, "rebuild"),
                        reuse_worlds=option(config, "reuse"))
     config.stash[_POOL] = pool
+    config.add_cleanup(pool.close)  # pytest skips the fixtures' teardown if another plugin fails at the session's end
     yield pool
     pool.close()
 
@@ -253,7 +264,9 @@ def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: object) -> I
     # each repetition has a seed of its own: the session's, and one more each time
     info = RunInfo(title, request.node.nodeid, tags, option(config, "seed") + repetition - 1, option(config, "driver"),
                    repetition, request.node.stash.get(_POINT, option(config, "point")))
-    run = Run(Run.new_folder(_runs(config), title), info, fenceline_pool.log)
+    with reporting_full_disk(_runs(config)):
+        require_space(_runs(config))
+        run = Run(Run.new_folder(_runs(config), title), info, fenceline_pool.log)
     scene = Scene(run, fenceline_pool, project_of(config).topologies, option(config, "release"))
     request.node.stash[_SCENE] = scene
     yield scene
@@ -268,15 +281,66 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     """A scenario with a sentence "at every moment ..." was just played without it: now with it, at each point."""
     result = yield
     for point in item.stash.get(_POINTS, []):
+        if item.session.shouldfail:
+            break
         item.stash[_POINT] = point
         runtestprotocol(item, nextitem=nextitem)
     return result
 
 
+@pytest.hookimpl(wrapper=True, specname="pytest_runtestloop")
+def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, object, object]:
+    """Report a full disk under another plugin's files, such as Allure's results, in one line."""
+    try:
+        return (yield)
+    except OSError as error:
+        if not (is_caused_by_full_disk(error) and _has_features(session)):
+            raise
+        _stop_for_full_disk(session, Path(error.filename or _runs(session.config)))
+        raise session.Failed(session.shouldfail) from error
+
+
+@pytest.hookimpl(wrapper=True, trylast=True)  # inside the terminal's, so that the summary is still printed
+def pytest_sessionfinish(session: pytest.Session) -> Generator[None]:
+    """Report a full disk under pytest's cache or the JUnit file in one line."""
+    try:
+        return (yield)
+    except OSError as error:
+        if not (is_caused_by_full_disk(error) and _has_features(session)):
+            raise
+        _stop_for_full_disk(session, Path(error.filename or session.config.rootpath))
+        session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
+        return None
+
+
+def _has_features(session: pytest.Session) -> bool:
+    return _WORKERS in session.config.stash or any(isinstance(item.parent, FeatureFile) for item in session.items)
+
+
+def _stop_for_full_disk(session: pytest.Session, folder: Path) -> None:
+    """Run no further scenario: none could keep its evidence."""
+    session.shouldfail = session.shouldfail or f"fenceline: {DiskFullError(folder)}"
+
+
+def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
+    """Whether a full disk is the reason why the scenario ``item`` failed with ``error``."""
+    scene = item.stash.get(_SCENE, None)
+    judgement = scene and scene.run.judgement
+    if judgement is None:
+        return is_caused_by_full_disk(error)
+    return judgement.verdict is Verdict.BROKEN and (
+        reports_full_disk(judgement.reason, scene.run.folder) or is_full(scene.run.folder))
+
+
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """What is played at a point of its course is a test of its own."""
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]
+                              ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """What is played at a point of its course is a test of its own. A full disk is one line, and ends the session."""
     report = yield
+    if report.failed and call.excinfo and isinstance(item.parent, FeatureFile) \
+            and _hit_full_disk(item, call.excinfo.value):
+        report.longrepr = f"BROKEN: {DiskFullError(_runs(item.config))}"
+        _stop_for_full_disk(item.session, _runs(item.config))
     if (point := item.stash.get(_POINT, None)) is not None:
         report.nodeid += f" at {point / 1e9:.9f} s"
     return report

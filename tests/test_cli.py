@@ -65,6 +65,8 @@ def test_every_promised_command_is_there():
         ("compare",),
         ("matrix",),
         ("worker",),
+        ("scheduler",),
+        ("certificates",),
         ("chaos",),
         ("chaos", "run"),
         ("chaos", "replay"),
@@ -187,6 +189,7 @@ def test_every_command_leads_to_a_function(words):
             "compare": ["a", "b"], "import": ["a", "b"], "run": ["t"], "chaos replay": ["s"],
             "replay": ["r", "--until", "1s"], "sweep": ["s", "--fault", "hang"],
             "shrink": ["s"], "nightly": ["p"], "worker": ["tcp://x:1"], "adopt": ["f"],
+            "scheduler": ["tls://x:1"], "certificates": ["d"],
             "cp": ["n:/a", "b"], "step": ["1s"], "note": ["begin", "n"]}
     args = make_parser().parse_args([*words, *rest.get(" ".join(words), rest.get(words[-1], []))])
     cell = dict(zip(args.run.__code__.co_freevars, args.run.__closure__, strict=True))
@@ -238,7 +241,7 @@ def test_the_options_of_a_command_on_a_node_are_its_own():
          "service: the topology 'web-iscsi' has no 'db'; there are web"),
         (["chaos", "run", "web-iscsi", "--dry-run", "--length", "1s"], 2, "fits into 1 s: give an episode more time"),
         (["worker", "scheduler.invalid"], 1, "missing port number in address 'scheduler.invalid'"),
-        (["worker", "tcp://scheduler.invalid:8786"], 1, "the scheduler tcp://scheduler.invalid:8786 can't be reached"),
+        (["worker", "tcp://scheduler.invalid:8786"], 2, "tcp://scheduler.invalid:8786 has no TLS"),
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else None,
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from pathlib import Path
 
 from fenceline.arguments.base import Commands, add_topology, lazy, natural, positive, seconds
 
@@ -174,7 +175,7 @@ def _add_nightly(chaos: Commands) -> None:
         "PLAN is a YAML file: topologies, profiles, time, length, seed, clusters, disk (docs/chaos.md). It may be\n"
         "ended at any time, by kill -9 too, and goes on where it was when it is begun again with the same --output.\n"
         "exit status: 0 nothing new; 1 a promise broke in a way that no earlier night knew; 2 it could not be\n"
-        "played; 3 too little was proven (the last lines say what).",
+        "played; 3 too little was proven (the last lines say what); 130 interrupted.",
         answers=True,
     )
     nightly.add_argument("plan", metavar="PLAN")
@@ -185,8 +186,9 @@ def _add_nightly(chaos: Commands) -> None:
     nightly.add_argument(
         "--scheduler",
         metavar="ADDRESS",
-        help="play on the workers of this dask scheduler (tcp://host:8786) instead of here",
+        help="play on the workers of this scheduler (tls://host:8786) instead of here",
     )
+    _add_certificates_option(nightly, "client")
     nightly.add_argument(
         "-o", "--output", metavar="DIR", help="the campaign's folder (default: a new one in reports/chaos)"
     )
@@ -209,21 +211,56 @@ def _add_coverage(chaos: Commands) -> None:
     )
 
 
-def add_worker(commands: Commands) -> None:
+def _add_certificates_option(parser: argparse.ArgumentParser, role: str) -> None:
+    parser.add_argument(
+        "--certificates",
+        type=Path,
+        metavar="DIR",
+        help=f"the folder with ca.pem, {role}.pem and {role}.key from `fenceline certificates`; required for tls://",
+    )
+
+
+def add_fleet(commands: Commands) -> None:
+    """Add the commands that set up a fleet."""
+    certificates = commands.add(
+        "certificates",
+        lazy("fleet", "certificates"),
+        "create the TLS certificates of a fleet",
+        "Anyone who has one of the keys can run commands on every host of the fleet. To revoke a key, create a new\n"
+        "set and replace the files on all hosts.",
+    )
+    certificates.add_argument("folder", type=Path, metavar="DIR", help="a new folder, outside of any project")
+    certificates.add_argument(
+        "--days", type=positive, default=730, metavar="N", help="how long they are valid (default: 730)"
+    )
+    scheduler = commands.add(
+        "scheduler",
+        lazy("fleet", "scheduler"),
+        "run the scheduler of a fleet",
+        "It opens one port and no dashboard. It needs the extra fenceline[fleet].",
+    )
+    scheduler.add_argument(
+        "address", metavar="ADDRESS", help="where to listen: tls://0.0.0.0:8786; tcp:// only on a loopback address"
+    )
+    _add_certificates_option(scheduler, "scheduler")
+    _add_worker(commands)
+
+
+def _add_worker(commands: Commands) -> None:
     from fenceline.machines import drivers
 
     worker = commands.add(
         "worker",
         lazy("fleet", "worker"),
         "play the episodes of another host's campaign on this hypervisor",
-        "SCHEDULER is a dask scheduler (`dask scheduler`), which `fenceline chaos nightly --scheduler` asks. A worker\n"
+        "SCHEDULER is a `fenceline scheduler`, which `fenceline chaos nightly --scheduler` asks. A worker\n"
         "whose code or guest image is another one is refused there. It needs the extra fenceline[fleet].",
     )
-    worker.set_defaults(makes_network=True)
+    _add_certificates_option(worker, "worker")
     worker.add_argument(
         "scheduler",
         metavar="SCHEDULER",
-        help="its address: tcp://host:8786; - for a pipe, as `pytest "
+        help="its address: tls://host:8786; - for a pipe, as `pytest "
         "--fenceline-libvirt-uri qemu+ssh://HOST/system` makes",
     )
     worker.add_argument("--clusters", type=positive, default=1, metavar="N", help="side by side (default: 1)")

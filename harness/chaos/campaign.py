@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import shutil
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -15,12 +16,22 @@ from fenceline.chaos.draw import Repertoire
 from fenceline.chaos.fleet import Fleet
 from fenceline.chaos.guide import Guide
 from fenceline.chaos.ledger import Ledger
-from fenceline.chaos.outcome import Outcome, outcome_of_json
+from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
-from fenceline.chaos.worker import OUTCOME
+from fenceline.chaos.worker import OUTCOME, keep
+from fenceline.chaos.worker_answer import redraw_page
 from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.disk_space import (
+    DiskFullError,
+    is_full,
+    reporting_full_disk,
+    reports_full_disk,
+    require_space,
+    reserved_space,
+)
 from fenceline.core.errors import HostError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 
@@ -28,6 +39,8 @@ from fenceline.model.verdict import Verdict
 _MOST_GONE = 3
 #: So often (s) the time that was spent is written down, and what is going on is told.
 _TICK_S = 15.0
+#: Held while episodes run, so that the last outcomes can be recorded on a disk that they have filled.
+_RESERVE_BYTES = 256 * 2**10
 EPISODES = "episodes"
 
 
@@ -48,11 +61,28 @@ class Campaign:
     origin: str = "fenceline chaos nightly"
     _ticked: float = 0.0
     _gone: int = 0
+    #: Outcomes that are known and not yet in the ledger.
+    _unrecorded: dict[int, Outcome] = field(default_factory=dict)
 
     def run(self) -> list[Outcome]:
         """Plays until the time, or the episodes, are over; returns what all of them came to, of earlier sessions too.
-        Ctrl-C ends it, and what is being played is played again when it goes on."""
+        Ctrl-C ends it, and what is being played is played again when it goes on.
+
+        Raises:
+            DiskFullError: If the disk is full. The episodes that it broke are run again when the campaign goes on.
+            HostError: If the workers keep dying, or a fleet has none.
+        """
         self._ticked = self.clock()
+        with reporting_full_disk(self.folder), contextlib.ExitStack() as reserve:
+            try:
+                reserve.enter_context(reserved_space(self.folder, _RESERVE_BYTES))
+                self._run_episodes()
+            finally:
+                with uninterrupted():
+                    self._close(reserve)
+        return [entry.outcome for entry in self.ledger.entries() if entry.outcome is not None]
+
+    def _run_episodes(self) -> None:
         waiting = [entry.number for entry in self.ledger.open_ones() if not self._is_known(entry.number)]
         if waiting:
             self.say(f"goes on: {len(waiting)} episodes were begun and are played again")
@@ -61,28 +91,46 @@ class Campaign:
         for entry in known:
             self._learn(entry.schedule, entry.outcome)
         following = self.ledger.next_number
-        try:
-            while True:
-                while self.crew.free and (waiting or self._has_more(following)):
-                    if waiting:
-                        self._give(waiting.pop(0))
-                    else:
-                        self._give(following)
-                        following += 1
-                if not self.crew.busy and not waiting and not self._has_more(following):
-                    break
-                news = self.crew.news(1.0)
-                if news is not None:
+        while True:
+            while self.crew.free and (waiting or self._has_more(following)):
+                if waiting:
+                    self._give(waiting.pop(0))
+                else:
+                    self._give(following)
+                    following += 1
+            if not self.crew.busy and not waiting and not self._has_more(following):
+                break
+            news = self.crew.news(1.0)
+            if news is not None:
+                with uninterrupted():
                     self._take(news)
-                self._tick()
-            self._tick(at_once=True)
-        finally:
-            self._spend()
-            self.crew.close()
-            for entry in self.ledger.open_ones():
-                if not self._is_known(entry.number):
-                    shutil.rmtree(self._place(entry.number), ignore_errors=True)  # it is played again
-        return [entry.outcome for entry in self.ledger.entries() if entry.outcome is not None]
+            self._tick()
+        self._tick(at_once=True)
+
+    def _close(self, reserve: contextlib.ExitStack) -> None:
+        """Stop the workers, remove what unfinished episodes left, and record the finished ones in that space."""
+        was_busy = bool(self.crew.busy)
+        if was_busy:
+            with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on the full disk
+                self.say("stopping: the running episodes are ended and their machines are removed")
+        for news in self.crew.close():
+            self._unrecorded[news.number] = checked_outcome(news.outcome, self._place(news.number))
+        finished = {}
+        for entry in self.ledger.open_ones():
+            outcome = self._unrecorded.get(entry.number) or self._saved_outcome(entry.number)
+            if outcome is not None and not self._is_broken_by_full_disk(entry.number, outcome):
+                finished[entry.number] = outcome
+        for entry in self.ledger.open_ones():
+            if entry.number not in finished:
+                shutil.rmtree(self._place(entry.number), ignore_errors=True)  # it is played again
+        reserve.close()
+        if was_busy:
+            self.reap()  # a worker may have been killed, or interrupted between two steps
+        for number, outcome in finished.items():
+            keep(self._place(number), outcome)  # the next session finds it there if the ledger has no space
+        for number, outcome in finished.items():
+            self.ledger.end(number, outcome, outcome.seconds)
+        self._spend()
 
     def _has_more(self, number: int) -> bool:
         if self.plan.episodes and number >= self.plan.episodes:
@@ -95,6 +143,7 @@ class Campaign:
         return self.folder / EPISODES / f"{number:05d}"
 
     def _give(self, number: int) -> None:
+        require_space(self.folder)
         begun = datetime.now(UTC).isoformat(timespec="seconds")
         entry = next((one for one in self.ledger.open_ones() if one.number == number), None)
         if entry is None:
@@ -121,11 +170,21 @@ class Campaign:
 
     def _is_known(self, number: int) -> bool:
         """Whether its outcome is in its folder though the campaign did not live to write it down; it is then."""
-        try:
-            outcome = outcome_of_json((self._place(number) / OUTCOME).read_text())
-        except (OSError, ValueError):
+        outcome = self._saved_outcome(number)
+        if outcome is None or self._is_broken_by_full_disk(number, outcome):
             return False
         return self.ledger.end(number, outcome, outcome.seconds)
+
+    def _saved_outcome(self, number: int) -> Outcome | None:
+        try:
+            text = (self._place(number) / OUTCOME).read_text()
+        except (OSError, ValueError):
+            return None
+        return checked_outcome(text, self._place(number))
+
+    def _is_broken_by_full_disk(self, number: int, outcome: Outcome) -> bool:
+        return outcome.verdict is Verdict.BROKEN and (
+            reports_full_disk(outcome.reason, self._place(number)) or is_full(self.folder))
 
     def _take(self, news: News) -> None:
         """Takes in what a worker told.
@@ -144,18 +203,26 @@ class Campaign:
                                 f"{news.say}; what was played is kept: {self.folder}")
         elif news.outcome and news.number is not None:
             self._gone = 0
-            self._end(news.number, outcome_of_json(news.outcome))
+            self._end(news.number, checked_outcome(news.outcome, self._place(news.number)))
         elif news.say:
             self.say(f"  {news.worker}: {news.say}")
 
     def _end(self, number: int, outcome: Outcome) -> None:
-        if not self.ledger.end(number, outcome, outcome.seconds):
+        if self._is_broken_by_full_disk(number, outcome):
+            shutil.rmtree(self._place(number), ignore_errors=True)  # it is played again
+            raise DiskFullError(self.folder)
+        self._unrecorded[number] = outcome
+        is_first = self.ledger.end(number, outcome, outcome.seconds)
+        del self._unrecorded[number]
+        if not is_first:
             return
         entry = next(one for one in self.ledger.entries() if one.number == number)
         is_new = self._learn(entry.schedule, outcome)
         self.say(f"episode {number}: {outcome.verdict}: {outcome.reason}" + (" (a new course)" if is_new else ""))
         if outcome.verdict is Verdict.PASS and not self._is_kept(number):
             trim(self._place(number))
+        elif outcome.folder:
+            redraw_page(Path(outcome.folder))
         for removed in keep_within(self.folder / EPISODES, self.plan.disk, self._important()):
             self.say(f"  the disk's budget: what was big of episode {removed} is removed")
 

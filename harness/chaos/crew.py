@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import queue
 import signal
@@ -13,11 +14,12 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.interrupts import uninterrupted
 from fenceline.machines.process import signal_child, signal_group
 from fenceline.observe.host import waited_ns, waited_s
 
 #: A worker that was asked to end is given so long (s) to take its cluster down.
-_ENDS_WITHIN = 90.0
+ENDS_WITHIN_S = 90.0
 #: However busy the host is, an episode is ended after so many times what it may take.
 _AT_MOST = 10
 
@@ -25,7 +27,7 @@ _AT_MOST = 10
 @dataclass(frozen=True)
 class Order:
     """The episode ``number``: its ``schedule`` as text, the ``folder`` for what it leaves, and the seconds ``within``
-    which it must end, without those that it waits for a CPU."""
+    which it must end, without those that it waits for a CPU. On a fleet's worker, ``session`` names its client."""
 
     number: int
     topology: str
@@ -33,6 +35,7 @@ class Order:
     folder: Path
     origin: str
     within: float
+    session: str = ""
 
 
 @dataclass(frozen=True)
@@ -56,6 +59,8 @@ class _Hand:
     hung: bool = False
     #: How long its tasks had waited for a CPU when it got its order, as ``waited_ns`` has it.
     waited: dict[str, dict[int, int]] = field(default_factory=dict)
+    reader: threading.Thread | None = None
+    is_interrupted: bool = False
 
     def hangs(self) -> bool:
         """Whether it is at its order for too long: on a busy host without what its tasks waited for a CPU."""
@@ -110,18 +115,20 @@ class Crew:
         # a group of its own: Ctrl-C is not for the workers, and all of one that hangs can be ended
         process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                                    start_new_session=True)
-        self._hands[worker] = _Hand(process)
-        threading.Thread(target=self._read, args=(worker, process), daemon=True).start()
+        reader = threading.Thread(target=self._read, args=(worker, process, self._news), daemon=True)
+        self._hands[worker] = _Hand(process, reader=reader)
+        reader.start()
 
-    def _read(self, worker: int, process: subprocess.Popen) -> None:
+    @staticmethod
+    def _read(worker: int, process: subprocess.Popen, messages: queue.Queue[News]) -> None:
         for line in process.stdout:
             try:
                 told: dict[str, Any] = json.loads(line)
             except ValueError:
                 continue  # it was killed while it wrote
-            self._news.put(News(worker, told.get("number"), told.get("say", ""), told.get("outcome", "")))
+            messages.put(News(worker, told.get("number"), told.get("say", ""), told.get("outcome", "")))
         process.wait()
-        self._news.put(News(worker, None, gone=True))
+        messages.put(News(worker, None, gone=True))
 
     def news(self, within: float) -> News | None:
         """The next that a worker tells; None if nobody does within so many seconds. What hangs is ended, and is then
@@ -150,20 +157,33 @@ class Crew:
                 hand.hung = True
                 signal_group(hand.process, signal.SIGKILL)
 
-    def close(self) -> None:
-        """Ends all: who has nothing to do by itself, who is at it as by Ctrl-C, who does not end by SIGKILL."""
-        for hand in self._hands.values():
-            try:
-                hand.process.stdin.close()
+    def interrupt(self, worker: int) -> None:
+        """End the episode of ``worker``, and its process, as Ctrl-C would. May be repeated."""
+        hand = self._hands[worker]
+        if not hand.is_interrupted:
+            hand.is_interrupted = True
+            signal_child(hand.process, signal.SIGTERM)
+
+    def close(self) -> list[News]:
+        """End all workers, which remove their clusters; kill one that does not end in time. The crew stays usable.
+
+        Returns:
+            The messages with an outcome that ``news`` had not returned yet.
+        """
+        with uninterrupted():
+            for worker, hand in self._hands.items():
+                with contextlib.suppress(OSError):  # it is gone already
+                    hand.process.stdin.close()
                 if hand.order is not None:
-                    signal_child(hand.process, signal.SIGTERM)
-            except OSError:
-                pass  # it is gone already
-        deadline = HOST_CLOCK.now() + _ENDS_WITHIN
-        for hand in self._hands.values():
-            try:
-                hand.process.wait(max(0.1, deadline - HOST_CLOCK.now()))
-            except subprocess.TimeoutExpired:
-                signal_group(hand.process, signal.SIGKILL)
-                hand.process.wait()
-        self._hands.clear()
+                    self.interrupt(worker)
+            deadline = HOST_CLOCK.now() + ENDS_WITHIN_S
+            for hand in self._hands.values():
+                try:
+                    hand.process.wait(max(0.1, deadline - HOST_CLOCK.now()))
+                except subprocess.TimeoutExpired:
+                    signal_group(hand.process, signal.SIGKILL)
+                    hand.process.wait()
+                hand.reader.join(1.0)
+            self._hands.clear()
+            unread, self._news = self._news, queue.Queue()
+            return [news for _ in range(unread.qsize()) if (news := unread.get()).outcome]

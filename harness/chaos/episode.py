@@ -10,11 +10,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fenceline.chaos.memory import Memory
-from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
 from fenceline.chaos.play import Player
 from fenceline.chaos.schedule import SCHEDULE, Schedule, check, dump_schedule, service_of, topology_of
 from fenceline.chaos.states import followed
+from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, reports_full_disk, require_space
 from fenceline.core.errors import FencelineError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.judge.faultlog import fault_records
 from fenceline.judge.history import build_history
 from fenceline.model.event import Event
@@ -43,7 +45,17 @@ class Stage:
 
         Raises:
             ScheduleError, TopologyError: it does not fit; nothing was done.
+            DiskFullError: If there is no space for the run, or the lack of it broke the run.
+            InterruptedAfterVerdict: If Ctrl-C came after the run was judged.
         """
+        with reporting_full_disk(self.base):
+            require_space(self.base)
+            outcome = self._play(schedule, origin)
+        if outcome.verdict is Verdict.BROKEN and (reports_full_disk(outcome.reason, self.base) or is_full(self.base)):
+            raise DiskFullError(self.base)
+        return outcome
+
+    def _play(self, schedule: Schedule, origin: str) -> Outcome:
         topology = topology_of(schedule, self.topologies)
         check(schedule, topology, origin)
         title = title_of(schedule)
@@ -60,14 +72,23 @@ class Stage:
         except BaseException as problem:
             scene.finish(problem)
             raise
-        judgement = scene.finish(error)
-        # the log of the next episode begins where the cluster is released
-        outcome = (Outcome(Verdict.BROKEN, str(error), folder=str(folder)) if judgement is None else
-                   outcome_of(judgement, scene))
-        if scene.has_cluster:
-            self._release(scene, judgement)
-        if judgement is not None:
-            self._show(scene, judgement, schedule, outcome)
+        outcome = None
+        try:
+            judgement = scene.finish(error)
+            # the log of the next episode begins where the cluster is released
+            outcome = (Outcome(Verdict.BROKEN, str(error), folder=str(folder)) if judgement is None else
+                       outcome_of(judgement, scene))
+            if scene.has_cluster:
+                self._release(scene, judgement)
+            if judgement is not None:
+                self._show(scene, judgement, schedule, outcome)
+        except KeyboardInterrupt:
+            if scene.run.judgement is None:
+                raise
+            with uninterrupted():
+                outcome = outcome or outcome_of(scene.run.judgement, scene)
+                self._show(scene, scene.run.judgement, schedule, outcome)
+            raise InterruptedAfterVerdict(outcome) from None
         return outcome
 
     def _release(self, scene: Scene, judgement: Judgement | None) -> None:

@@ -7,24 +7,31 @@ its episode played by another one; what an episode came to is counted once, by t
 
 from __future__ import annotations
 
-import base64
 import contextlib
-import io
-import json
 import math
 import queue
 import secrets
-import tarfile
+import shutil
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from fenceline.chaos.crew import Crew, News, Order
+from fenceline.chaos.archive import packed, unpack
+from fenceline.chaos.crew import ENDS_WITHIN_S, Crew, News, Order
+from fenceline.chaos.tls import endpoint
+from fenceline.chaos.worker_answer import failure, receive
 from fenceline.cluster.builder import open_journal, run_folder
 from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.disk_space import DiskFullError
 from fenceline.core.errors import HostError
+from fenceline.core.interrupts import uninterrupted
+from fenceline.core.wait import Deadline
+from fenceline.reports.untrusted import printable
+
+__all__ = ["CLUSTER", "Fleet", "close_here", "difference", "distributed", "is_cancelled", "open_here", "packed",
+           "running_job", "unpack", "unreachable"]
 
 #: The resource of which an episode takes one.
 CLUSTER = "fenceline-cluster"
@@ -38,6 +45,13 @@ _LOOK_AGAIN_S = 1.0
 _NOBODY_S = 300.0
 #: What ``fenceline worker`` put into the process that dask runs tasks in.
 _HERE: dict[str, Any] = {}
+#: On a worker: the sessions of the clients that have left, or ``_EVERY_SESSION`` when the worker itself ends.
+_CANCELLED: set[str] = set()
+_EVERY_SESSION = "*"
+#: On a worker: an event for each running job, set when the job has cleaned up.
+_JOBS: set[threading.Event] = set()
+#: A worker that claims more clusters than this is not believed.
+_MAX_CLUSTERS = 1024
 
 
 def distributed() -> Any:
@@ -53,6 +67,12 @@ def distributed() -> Any:
     return found
 
 
+def unreachable(scheduler: str, error: BaseException) -> HostError:
+    """Return the error for a ``scheduler`` to which no connection could be made."""
+    hint = ", and use certificates from the same `fenceline certificates`" if scheduler.startswith("tls:") else ""
+    return HostError(f"the scheduler {scheduler} can't be reached: {error}; start one with `fenceline scheduler`{hint}")
+
+
 # -- on a hypervisor -------------------------------------------------------------------------------------------
 
 
@@ -61,13 +81,54 @@ def open_here(identity: dict[str, str], command: Sequence[str], clusters: int) -
     _HERE.update(identity=identity, crew=Crew(command, clusters), lock=threading.Lock(), waiting={})
 
 
+def close_here() -> None:
+    """End all jobs of this worker and remove its clusters."""
+    _CANCELLED.add(_EVERY_SESSION)
+    with uninterrupted():
+        deadline = Deadline(HOST_CLOCK, ENDS_WITHIN_S)
+        for ended in _JOBS.copy():
+            ended.wait(deadline.left)
+        with _HERE["lock"]:
+            _HERE["crew"].close()
+
+
+@contextlib.contextmanager
+def running_job() -> Iterator[None]:
+    """Make ``close_here`` wait for the block: dask's threads end with the process, wherever they are."""
+    ended = threading.Event()
+    _JOBS.add(ended)
+    try:
+        yield
+    finally:
+        _JOBS.discard(ended)
+        ended.set()
+
+
+def cancel_here(session: str) -> None:
+    """End the jobs of the client ``session`` on this worker as Ctrl-C would. Returns at once."""
+    _CANCELLED.add(session)
+    if "crew" in _HERE:
+        threading.Thread(target=_remove_idle_clusters, name="removes idle clusters").start()
+
+
+def is_cancelled(session: str) -> bool:
+    """Return whether the jobs of the client ``session`` on this worker must end."""
+    return not _CANCELLED.isdisjoint((session, _EVERY_SESSION))
+
+
+def _remove_idle_clusters() -> None:
+    with _HERE["lock"]:
+        if not _HERE["waiting"]:
+            _HERE["crew"].close()
+
+
 def identity_here() -> dict[str, str] | None:
     """What this process runs; None where it is no worker of ours."""
     return _HERE.get("identity")
 
 
 def play_here(order: dict[str, Any]) -> dict[str, str]:
-    """Plays an episode; returns its outcome as JSON, and its folder, packed.
+    """Run an episode and return the answer that ``fenceline.chaos.worker_answer.receive`` takes.
 
     Raises:
         RuntimeError: this process is no worker of ours.
@@ -75,53 +136,49 @@ def play_here(order: dict[str, Any]) -> dict[str, str]:
     if "crew" not in _HERE:
         raise RuntimeError("this dask worker was not started by `fenceline worker`")
     identity = secrets.token_hex(4)
-    with contextlib.ExitStack() as undo:
+    with running_job(), contextlib.ExitStack() as undo:
         folder = run_folder(identity, open_journal(identity, undo), undo) / f"{order['number']:05d}"
-        outcome = _played(Order(order["number"], order["topology"], order["schedule"], folder, order["origin"],
-                                order["within"]))
+        try:
+            outcome = _played(Order(order["number"], order["topology"], order["schedule"], folder, order["origin"],
+                                    order["within"], order.get("session", "")))
+        except HostError as error:
+            return {"error": error.message}
         return {"outcome": outcome, "folder": packed(folder)}
 
 
 def _played(order: Order) -> str:
-    """Gives ``order`` to a free process and waits for its outcome; every thread takes in the news of all."""
+    """Give ``order`` to a free process and return its outcome. Every waiting thread distributes the messages of all.
+
+    Raises:
+        HostError: If the process ended without an outcome, or the job was cancelled.
+    """
     crew, lock, waiting = _HERE["crew"], _HERE["lock"], _HERE["waiting"]
     mine: queue.Queue[News] = queue.Queue()
     with lock:
-        waiting[order.number] = mine
-        crew.give(crew.best_for(order.topology), order)
-    try:
-        while True:
-            with lock:
+        if is_cancelled(order.session):
+            raise HostError("it was cancelled")
+        worker = crew.best_for(order.topology)
+        crew.give(worker, order)
+        waiting[worker] = mine
+    while True:
+        with lock:
+            if waiting.get(worker) is mine:
+                if worker not in crew.busy:
+                    raise HostError("its worker was stopped")
+                if is_cancelled(order.session):
+                    crew.interrupt(worker)
                 news = crew.news(0.2)
-            if news is not None and (news.outcome or news.gone) and news.number in waiting:
-                waiting[news.number].put(news)
-            try:
-                found = mine.get(timeout=0.05)
-            except queue.Empty:
-                continue
-            return found.outcome or json.dumps({"gone": found.say})
-    finally:
-        waiting.pop(order.number, None)
-
-
-def packed(folder: Path) -> str:
-    """``folder`` as a compressed archive, as text."""
-    data = io.BytesIO()
-    with tarfile.open(fileobj=data, mode="w:xz", preset=1) as archive:
-        if folder.is_dir():
-            archive.add(folder, ".")
-    return base64.b85encode(data.getvalue()).decode()
-
-
-def unpack(text: str, folder: Path) -> None:
-    """What ``packed`` packed, into ``folder``; nothing of it can be put elsewhere.
-
-    Raises:
-        OSError: it can't be written.
-    """
-    folder.mkdir(parents=True, exist_ok=True)
-    with tarfile.open(fileobj=io.BytesIO(base64.b85decode(text)), mode="r:xz") as archive:
-        archive.extractall(folder, filter="data")
+                if news is not None and (news.outcome or news.gone) and news.worker in waiting:
+                    waiting.pop(news.worker).put(news)
+        try:
+            found = mine.get(timeout=0.05)
+        except queue.Empty:
+            continue
+        if is_cancelled(order.session):
+            _remove_idle_clusters()
+        if not found.outcome:
+            raise HostError(found.say)
+        return found.outcome
 
 
 # -- where the campaign is -------------------------------------------------------------------------------------
@@ -130,12 +187,19 @@ def unpack(text: str, folder: Path) -> None:
 @dataclass
 class Fleet:
     """The workers of a campaign elsewhere: what a ``Crew`` is on this host. ``identity`` is what they must run;
-    ``play`` is what they do with an order."""
+    ``play`` is what they do with an order; ``certificates`` is the folder with the client's TLS certificate.
+
+    Raises:
+        FleetSecurityError: See ``fenceline.chaos.tls.endpoint``.
+        HostError: If the scheduler cannot be reached.
+    """
 
     scheduler: str
     identity: dict[str, str]
     say: Callable[[str], None] = lambda line: None
     play: Callable[[dict[str, Any]], dict[str, str]] = play_here
+    certificates: Path | None = None
+    _session: str = field(default_factory=lambda: secrets.token_hex(8))
     _done: queue.Queue[tuple[Any, Order]] = field(default_factory=queue.Queue)
     _futures: dict[int, tuple[Any, Order]] = field(default_factory=dict)
     _known: dict[str, bool] = field(default_factory=dict)
@@ -145,11 +209,12 @@ class Fleet:
 
     def __post_init__(self) -> None:
         package = distributed()
+        where = endpoint(self.scheduler, self.certificates, "client")
         try:
-            self._client = package.Client(self.scheduler, timeout=_ANSWERS_WITHIN, set_as_default=False)
-        except (OSError, ValueError, TimeoutError) as error:
-            raise HostError(f"the scheduler {self.scheduler} can't be reached: {error}; start one: dask scheduler"
-                            ) from error
+            self._client = package.Client(where.address, security=where.security, timeout=_ANSWERS_WITHIN,
+                                          set_as_default=False)
+        except (OSError, ValueError, RuntimeError) as error:
+            raise unreachable(self.scheduler, error) from error
 
     # -- as a crew -----------------------------------------------------------------------------------------
 
@@ -171,45 +236,53 @@ class Fleet:
     def give(self, worker: int, order: Order) -> None:
         """Has some worker play ``order``."""
         told = {"number": order.number, "topology": order.topology, "schedule": order.schedule,
-                "origin": order.origin, "within": order.within}
+                "origin": order.origin, "within": order.within, "session": self._session}
         future = self._client.submit(
-            self.play, told, key=f"episode-{order.number}", pure=False, retries=RETRIES, resources={CLUSTER: 1},
-            workers=sorted(self._fitting()), allow_other_workers=False)
+            self.play, told, key=f"episode-{self._session}-{order.number}", pure=False, retries=RETRIES,
+            resources={CLUSTER: 1}, workers=sorted(self._fitting()), allow_other_workers=False)
         self._futures[order.number] = future, order
         future.add_done_callback(lambda done: self._done.put((done, order)))
 
     def _take(self, future: Any, order: Order) -> News | None:
         """What came of ``order``; None where its worker was lost before its result was here: another one plays it."""
-        if future.status in ("error", "cancelled"):
-            why = future.exception(timeout=_ANSWERS_WITHIN) if future.status == "error" else future.status
-            return News(0, order.number, say=f"its workers were lost: {why}", gone=True, hung=True)
+        if future.status == "cancelled":
+            return failure(order, "its workers were lost: cancelled")
         try:
             # "lost": its worker died when it had finished, and dask has another one play it, which takes minutes
             found = future.result(timeout=_ANSWERS_WITHIN if future.status == "finished" else _LOOK_AGAIN_S)
-        except TimeoutError:
+        except TimeoutError as error:
+            if future.status == "error":  # the worker's own
+                return failure(order, f"its workers were lost: {error!r}")
             # told again when it is there
             future.add_done_callback(lambda done: self._done.put((done, order)))
             return None
         except Exception as error:  # whatever dask, or a worker that could not play, raises
-            return News(0, order.number, say=f"its workers were lost: {error!r}", gone=True, hung=True)
-        try:
-            unpack(found["folder"], order.folder)
-        except OSError as error:
-            return News(0, order.number, say=f"what came back can't be kept: {error}", gone=True, hung=True)
-        told = json.loads(found["outcome"])
-        if "gone" in told:
-            return News(0, order.number, say=told["gone"], gone=True, hung=True)
-        return News(0, order.number, outcome=_moved(told, order.folder))
+            return failure(order, f"its workers were lost: {error!r}")
+        return receive(found, order)
 
     def news(self, within: float) -> News | None:
-        """As ``Crew.news``; what a worker does not end by itself, its own watchdog ends."""
+        """As ``Crew.news``; what a worker does not end by itself, its own watchdog ends.
+
+        Raises:
+            DiskFullError: If this host has no space for a result.
+            HostError: If there has been no eligible worker for too long.
+        """
         try:
             future, order = self._done.get(timeout=within)
         except queue.Empty:
             self._miss_workers()
             return None
         # not in the callback, which is dask's: a result may have to be waited for
-        news = self._take(future, order)
+        news: News | None = None
+        try:
+            news = self._take(future, order)
+        except KeyboardInterrupt:  # `close` takes the result again
+            shutil.rmtree(order.folder, ignore_errors=True)
+            self._done.put((future, order))
+            raise
+        except DiskFullError:
+            self._futures.pop(order.number, None)
+            raise
         if news is not None:
             self._futures.pop(order.number, None)
         return news
@@ -230,11 +303,30 @@ class Fleet:
             raise HostError(f"for {_NOBODY_S:g} s no worker that fits was at {self.scheduler}; what was played is "
                             f"kept; start some (fenceline worker {self.scheduler}) and go on")
 
-    def close(self) -> None:
-        """Cancels what has not begun, and leaves the fleet."""
-        for future, _ in self._futures.values():
-            future.cancel()
-        self._client.close()
+    def close(self) -> list[News]:
+        """End this client's jobs, have the workers remove their clusters, and leave the fleet.
+
+        Returns:
+            The messages with an outcome that ``news`` had not returned yet.
+        """
+        finished = []
+        with uninterrupted():
+            # in a thread: dask waits without a deadline for a worker that is frozen
+            canceller = threading.Thread(target=self._cancel, daemon=True)
+            canceller.start()
+            canceller.join(_ANSWERS_WITHIN)
+            deadline = Deadline(HOST_CLOCK, ENDS_WITHIN_S)
+            while self._futures and self._places and deadline.left > 0:
+                with contextlib.suppress(DiskFullError):
+                    if (news := self.news(_LOOK_AGAIN_S)) and news.outcome:
+                        finished.append(news)
+            self._futures.clear()
+            self._client.close()
+        return finished
+
+    def _cancel(self) -> None:
+        with contextlib.suppress(Exception):  # the scheduler may be gone; the jobs then end by themselves
+            self._client.run(cancel_here, self._session, workers=sorted(self._fitting()), on_error="ignore")
 
     # -- who fits ------------------------------------------------------------------------------------------
 
@@ -251,9 +343,9 @@ class Fleet:
             why = difference(self.identity, identity if isinstance(identity, dict) else None)
             self._known[address] = why is None
             if why:
-                self.say(f"the worker {there[address].get('name', address)} at {address} is refused: {why}")
-        self._places = {address: int(one.get("resources", {}).get(CLUSTER, 0)) for address, one in there.items()
-                        if self._known.get(address)}
+                self.say(printable(f"the worker {there[address].get('name', address)} at {address} is refused: {why}"))
+        self._places = {address: int(min(_MAX_CLUSTERS, one.get("resources", {}).get(CLUSTER, 0)))
+                        for address, one in there.items() if self._known.get(address)}
         return self._places
 
 
@@ -264,9 +356,3 @@ def difference(wanted: dict[str, str], found: dict[str, str] | None) -> str | No
     other = [f"its {name} is {found.get(name, 'not known')}, here it is {value}" for name, value in wanted.items()
              if found.get(name) != value]
     return "; ".join(other) or None
-
-
-def _moved(told: dict[str, Any], folder: Path) -> str:
-    """The outcome with its run folder where it is here."""
-    name = Path(told.get("folder") or "").name
-    return json.dumps({**told, "folder": str(folder / name) if name else str(folder)})

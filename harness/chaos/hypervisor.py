@@ -16,21 +16,26 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable
-from typing import TextIO
+from typing import Any, TextIO
 from urllib.parse import parse_qs, urlsplit
 
-from fenceline.chaos.crew import News, Order
-from fenceline.chaos.fleet import difference, unpack
+from fenceline.chaos.archive import MAX_TEXT_BYTES
+from fenceline.chaos.crew import ENDS_WITHIN_S, News, Order
+from fenceline.chaos.fleet import difference
 from fenceline.chaos.spread import run_here
+from fenceline.chaos.worker_answer import failure, receive
 from fenceline.core.errors import HostError
+from fenceline.core.interrupts import uninterrupted
+from fenceline.core.trust import PERMISSIONS
 from fenceline.machines.process import signal_child, signal_own_group
+from fenceline.reports.untrusted import printable
 
 #: ``fenceline worker`` in the place of a scheduler: orders come by the standard input.
 BY_PIPE = "-"
 #: The host must say within so many seconds what it runs.
 _ANSWERS_WITHIN = 60.0
-#: After the end of its input it has so many seconds to take down what stands.
-_ENDS_WITHIN = 90.0
+_MAX_ANSWER_BYTES = MAX_TEXT_BYTES + 32 * 2**20
+_MAX_OUTPUT_LINE_BYTES = 4096
 
 
 def serve(identity: dict[str, str], orders: TextIO, answers: TextIO) -> None:
@@ -45,7 +50,9 @@ def serve(identity: dict[str, str], orders: TextIO, answers: TextIO) -> None:
 
     def play() -> None:
         while (line := waiting.get()) is not None:
-            print(json.dumps(run_here(json.loads(line), sys.stderr.fileno())), file=answers, flush=True)
+            order = json.loads(line)
+            answer = run_here(order, sys.stderr.fileno())
+            print(json.dumps({"number": order.get("number"), **answer}), file=answers, flush=True)
     player = threading.Thread(target=play, name="player", daemon=True)
     player.start()
     for line in orders:
@@ -53,7 +60,7 @@ def serve(identity: dict[str, str], orders: TextIO, answers: TextIO) -> None:
     waiting.put(None)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal_own_group(signal.SIGINT)
-    player.join(_ENDS_WITHIN)
+    player.join(ENDS_WITHIN_S)
 
 
 class Hypervisor:
@@ -79,10 +86,14 @@ class Hypervisor:
                          *(["-p", str(parts.port)] if parts.port else []),
                          *(["-i", asked["keyfile"]] if "keyfile" in asked else []), to, f"{program} worker {BY_PIPE}"]
         self._say, self._order, self._last = say, None, ""
-        self._answers: queue.Queue[str | None] = queue.Queue()
+        self._answers: queue.Queue[dict[str, Any] | None] = queue.Queue()
+        # ssh may be set up to pass variables on (SendEnv), and the other host decides about its own trust options
+        trusting = {permission.variable for permission in PERMISSIONS}
+        environment = {name: value for name, value in os.environ.items() if name not in trusting}
         try:
             self._process = subprocess.Popen(self._command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                             stderr=subprocess.PIPE, text=True, start_new_session=True)
+                                             stderr=subprocess.PIPE, text=True, errors="replace", env=environment,
+                                             start_new_session=True)
         except OSError as error:
             raise HostError(f"can't run {self._command[0]}: {error}") from error
         self._readers = [threading.Thread(target=reader, daemon=True) for reader in (self._hear, self._relay)]
@@ -90,20 +101,27 @@ class Hypervisor:
             reader.start()
         try:
             self._check(identity)
-        except HostError:
+        except BaseException:
             self.close()
             raise
 
     def _hear(self) -> None:
-        for line in self._process.stdout:
-            self._answers.put(line)
+        """Queue each line as a JSON object, an empty one if the line is none; and None at the end."""
+        while line := self._process.stdout.readline(_MAX_ANSWER_BYTES):
+            try:
+                answer = json.loads(line)
+            except (ValueError, RecursionError):
+                answer = None
+            while line and not line.endswith("\n"):  # the rest of a line that is too long
+                line = self._process.stdout.readline(_MAX_OUTPUT_LINE_BYTES)
+            self._answers.put(answer if isinstance(answer, dict) else {})
         self._answers.put(None)
 
     def _relay(self) -> None:
-        for line in self._process.stderr:
+        while line := self._process.stderr.readline(_MAX_OUTPUT_LINE_BYTES):
             if line.strip():
-                self._last = line.strip()
-                self._say(f"{self._host}: {line.strip()}")
+                self._last = printable(line.strip())
+                self._say(f"{self._host}: {self._last}")
 
     def _check(self, identity: dict[str, str]) -> None:
         try:
@@ -114,9 +132,9 @@ class Hypervisor:
             self._readers[1].join(5)
             raise HostError(f"{self._host} plays no scenarios: {self._last or 'the connection ended'}. It needs SSH by "
                             "key, and this Fenceline installed there, with its guest image (fenceline image build)")
-        other = difference(identity, json.loads(told))
+        other = difference(identity, told)
         if other:
-            raise HostError(f"{self._host} is no good: {other}")
+            raise HostError(f"{self._host} is no good: {printable(other)}")
 
     @property
     def free(self) -> list[int]:
@@ -127,7 +145,8 @@ class Hypervisor:
         """Has it play ``order``."""
         self._order = order
         with contextlib.suppress(OSError):  # the end of its answers tells
-            self._process.stdin.write(json.dumps({"schedule": order.schedule, "within": order.within}) + "\n")
+            self._process.stdin.write(json.dumps({"number": order.number, "schedule": order.schedule,
+                                                  "within": order.within}) + "\n")
             self._process.stdin.flush()
 
     def news(self, within: float) -> News | None:
@@ -135,34 +154,38 @@ class Hypervisor:
 
         Raises:
             HostError: the connection is gone, and nothing was being played.
+            DiskFullError: If this host has no space for the result.
         """
         try:
             told = self._answers.get(timeout=within)
         except queue.Empty:
             return None
-        order, self._order = self._order, None
+        order = self._order
+        if told is not None and (order is None or told.get("number", order.number) != order.number):
+            return None  # a late answer to a job that has failed already
         if order is None:
             raise HostError(f"the connection to {self._host} ended: {self._last}")
+        self._order = None
         if told is None:
             self._answers.put(None)  # whoever asks next is told as well
-            return News(0, order.number, say=f"the connection to {self._host} ended: {self._last}", gone=True)
-        found = json.loads(told)
-        try:
-            unpack(found["folder"], order.folder)
-        except OSError as error:  # the disk here is full: told for these scenarios, and the next ones are played
-            return News(0, order.number, say=f"what came back can't be kept: {error}", gone=True)
-        return News(0, order.number, outcome=found["outcome"])
+            return failure(order, f"the connection to {self._host} ended: {self._last}")
+        return receive(told, order)
 
-    def close(self) -> None:
-        """Ends what is being played there, and the connection."""
-        with contextlib.suppress(OSError):
-            self._process.stdin.close()
-        try:
-            self._process.wait(_ENDS_WITHIN)
-        except subprocess.TimeoutExpired:
-            signal_child(self._process, signal.SIGKILL)
-            self._process.wait()
-        for reader in self._readers:
-            reader.join(5)
-        self._process.stdout.close()
-        self._process.stderr.close()
+    def close(self) -> list[News]:
+        """End the running job as Ctrl-C would, then the connection. Return the job's answer, if one came."""
+        with uninterrupted():
+            with contextlib.suppress(OSError):
+                self._process.stdin.close()
+            try:
+                self._process.wait(ENDS_WITHIN_S)
+            except subprocess.TimeoutExpired:
+                signal_child(self._process, signal.SIGKILL)
+                self._process.wait()
+            for reader in self._readers:
+                reader.join(5)
+            self._process.stdout.close()
+            self._process.stderr.close()
+            with contextlib.suppress(HostError):
+                if (news := self.news(0)) and news.outcome:
+                    return [news]
+            return []

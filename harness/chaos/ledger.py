@@ -10,6 +10,7 @@ from pathlib import Path
 
 from fenceline.chaos.outcome import Outcome, outcome_of_json, outcome_to_json
 from fenceline.chaos.plan import Plan
+from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
 
 NAME = "campaign.sqlite"
@@ -42,18 +43,20 @@ class Ledger:
 
     Raises:
         NoCampaign: the one that is there is of another plan, or the file is none.
+        DiskFullError: If there is no space for the file.
     """
 
     def __init__(self, folder: Path, plan: Plan) -> None:
         self.path = folder / NAME
         try:
-            folder.mkdir(parents=True, exist_ok=True)
-            # each change is on the disk before it is acted upon
-            self._db = sqlite3.connect(self.path, timeout=30, isolation_level=None)
-            self._db.execute("PRAGMA synchronous = FULL")
-            self._db.executescript(_SCHEMA)
-            self._db.execute("INSERT OR IGNORE INTO fact VALUES ('plan', ?)", (plan.key,))
-            self._db.execute("INSERT OR IGNORE INTO fact VALUES ('spent', '0')")
+            with reporting_full_disk(folder):
+                folder.mkdir(parents=True, exist_ok=True)
+                # each change is on the disk before it is acted upon
+                self._db = sqlite3.connect(self.path, timeout=30, isolation_level=None)
+                self._db.execute("PRAGMA synchronous = FULL")
+                self._db.executescript(_SCHEMA)
+                self._db.execute("INSERT OR IGNORE INTO fact VALUES ('plan', ?)", (plan.key,))
+                self._db.execute("INSERT OR IGNORE INTO fact VALUES ('spent', '0')")
         except (sqlite3.Error, OSError) as error:
             raise NoCampaign(f"{self.path}: not a usable campaign: {error}") from error
         if self._fact("plan") != plan.key:

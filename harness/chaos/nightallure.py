@@ -22,6 +22,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.reports.allure_html import RESULTS
 from fenceline.reports.attachments import LARGEST_PICTURE
 from fenceline.reports.timeline import SVG_FILE
+from fenceline.reports.untrusted import safe_svg
 
 #: As a scenario is shown: a broken promise has failed; what proves nothing is broken.
 _STATUSES = {Verdict.PASS: Status.PASSED, Verdict.FAIL: Status.FAILED}
@@ -80,10 +81,7 @@ def _result(night: Night, entry: Episode, findings: dict[tuple[str, str], Failur
 
 def _picture(run: Path) -> bytes:
     """The run's picture; b"" where there is none, or one that is too large."""
-    try:
-        picture = (run / SVG_FILE).read_bytes()
-    except OSError:
-        return b""
+    picture = safe_svg(run / SVG_FILE).encode()
     return picture if len(picture) <= LARGEST_PICTURE else b""
 
 

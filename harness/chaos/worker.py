@@ -6,6 +6,7 @@ outcome}. What an episode came to is in its folder before it is told, so that a 
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import os
@@ -15,9 +16,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Any
 
-from fenceline.chaos.outcome import Outcome, outcome_to_json
+from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome, outcome_to_json
 from fenceline.chaos.schedule import Schedule, parse_schedule
+from fenceline.core.disk_space import replace_file
 from fenceline.core.errors import FencelineError, HostError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import needs_network, provide_kernel
 from fenceline.model.documents import parse_yaml
@@ -39,21 +42,25 @@ def serve(play: Play, commands: IO[str], answers: IO[str]) -> None:
         try:
             schedule = parse_schedule(parse_yaml(order["schedule"]), order["origin"])
             outcome = play(schedule, folder, order["origin"])
+        except InterruptedAfterVerdict as interrupt:
+            _report(answers, order["number"], folder, interrupt.outcome)
+            raise
         except (FencelineError, TopologyError, OSError) as error:
             outcome = Outcome(Verdict.BROKEN, getattr(error, "message", None) or str(error))
+        _report(answers, order["number"], folder, outcome)
+
+
+def _report(answers: IO[str], number: int, folder: Path, outcome: Outcome) -> None:
+    with uninterrupted():
         keep(folder, outcome)
-        tell(answers, number=order["number"], outcome=outcome_to_json(outcome))
+        tell(answers, number=number, outcome=outcome_to_json(outcome))
 
 
 def keep(folder: Path, outcome: Outcome) -> None:
     """Writes ``outcome`` into ``folder``: whole, or not at all. A full disk loses only what a restart would know."""
-    try:
+    with contextlib.suppress(OSError):
         folder.mkdir(parents=True, exist_ok=True)
-        fresh = folder / f"{OUTCOME}.new"
-        fresh.write_text(outcome_to_json(outcome))
-        os.replace(fresh, folder / OUTCOME)
-    except OSError as error:
-        print(f"{folder}: {error.strerror}", file=sys.stderr)
+        replace_file(folder / OUTCOME, outcome_to_json(outcome))
 
 
 def tell(answers: IO[str], **words: Any) -> None:

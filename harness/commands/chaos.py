@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from fenceline.commands.cluster import end_as_by_ctrl_c, say
 from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.project import Project, project_here
 
@@ -57,7 +58,8 @@ def on_stage(folder: Path, project: Project, driver: str, uri: str | None = None
     from fenceline.chaos import stage
 
     end_as_by_ctrl_c()
-    with stage.on_stage(folder, project, driver, uri, history, say, reuse_worlds) as found:
+    with reporting_full_disk(folder), stage.on_stage(folder, project, driver, uri, history, say,
+                                                     reuse_worlds) as found:
         yield found
 
 
@@ -100,7 +102,7 @@ def run(args: argparse.Namespace) -> int:
     soak = Soak(folder / "soak.csv") if args.keep else None
     guide = None
     if args.guided:
-        with remembered(history) as memory:
+        with reporting_full_disk(history.parent), remembered(history) as memory:
             guide = Guide(memory.hits(repertoire.known_as), memory.courses(repertoire.known_as))
     say(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
     begun, outcomes, status = HOST_CLOCK.now(), [], 0
@@ -118,18 +120,38 @@ def run(args: argparse.Namespace) -> int:
                     break
                 if guide and guide.learn(schedule, outcomes[-1].hits, outcomes[-1].course):
                     say("a course that was new: further schedules grow from it")
-    except KeyboardInterrupt:
-        if not outcomes:
-            raise
-        status = INTERRUPTED
-        say("interrupted: what was found so far")
+    except (KeyboardInterrupt, DiskFullError) as cause:
+        status = _stopped(cause, outcomes)
     except FencelineError as error:  # a cluster that could not be taken down must not cost what was found before
         if not outcomes:
             raise
         say(error.message)
     for line in soak.told() if soak else ():
         print(line)
-    return told(outcomes) or status
+    return _exit_status(told(outcomes), status)
+
+
+def _stopped(cause: KeyboardInterrupt | DiskFullError, outcomes: list[Outcome]) -> int:
+    """Say why the episodes stopped early and return the exit status. Raise ``cause`` if no episode finished.
+
+    An episode that was judged just before Ctrl-C is added to ``outcomes``.
+    """
+    from fenceline.chaos.outcome import InterruptedAfterVerdict
+
+    if isinstance(cause, InterruptedAfterVerdict):
+        outcomes.append(cause.outcome)
+    if not outcomes:
+        raise cause
+    if isinstance(cause, DiskFullError):
+        say(f"fenceline: {cause.message}")
+        return cause.status
+    say("interrupted: what was found so far")
+    return INTERRUPTED
+
+
+def _exit_status(of_verdicts: int, of_stop: int) -> int:
+    """A violated invariant comes first, then the reason for stopping early."""
+    return of_verdicts if of_verdicts == PROMISE_BROKE else of_stop or of_verdicts
 
 
 def looked_at(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
@@ -159,12 +181,9 @@ def replay(args: argparse.Namespace) -> int:
             for number in range(args.times):
                 say(f"{number + 1} of {args.times}")
                 outcomes.append(stage.play(schedule, f"fenceline chaos replay {args.schedule}"))
-    except KeyboardInterrupt:
-        if not outcomes:
-            raise
-        status = INTERRUPTED
-        say("interrupted: what was found so far")
-    return told(outcomes) or status
+    except (KeyboardInterrupt, DiskFullError) as cause:
+        status = _stopped(cause, outcomes)
+    return _exit_status(told(outcomes), status)
 
 
 def schedule_in(name: str) -> Schedule:

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import functools
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.commands.chaos import base_of, profiles_of, reap_dead
+from fenceline.commands.chaos import INTERRUPTED, PROMISE_BROKE, base_of, profiles_of, reap_dead
 from fenceline.commands.cluster import end_as_by_ctrl_c, say
+from fenceline.core.disk_space import replace_file, reporting_full_disk, require_space
 from fenceline.core.errors import HostError
+from fenceline.core.interrupts import uninterrupted
 from fenceline.core.project import Project, project_here
 
 if TYPE_CHECKING:
@@ -20,6 +23,7 @@ if TYPE_CHECKING:
     from fenceline.chaos.draw import Repertoire
     from fenceline.chaos.guide import Guide
     from fenceline.chaos.ledger import Ledger
+    from fenceline.chaos.night import Night
     from fenceline.chaos.plan import Plan
 
 
@@ -38,6 +42,7 @@ def nightly(args: argparse.Namespace) -> int:
     if args.seed is not None:
         plan = plan.model_copy(update={"seed": args.seed})
     folder = base_of(project, args.output, Path(args.plan).stem)
+    require_space(folder)
     history = project.runs.parent / NAME
     repertoire = _repertoires(plan, project)
     guide = _guide(plan, history, project) if plan.guided else None
@@ -45,13 +50,14 @@ def nightly(args: argparse.Namespace) -> int:
     if args.scheduler:
         from fenceline.chaos.fleet import Fleet
         from fenceline.chaos.identity import identity
-        crew = Fleet(args.scheduler, identity(), say)
+        crew = Fleet(args.scheduler, identity(), say, certificates=args.certificates)
     else:
         crew = Crew(worker_command(plan.driver, history, plan.reuse), plan.clusters)
     end_as_by_ctrl_c()
     say(f"{folder}: go on with it by: fenceline chaos nightly {args.plan} --output {folder}")
     campaign = Campaign(folder, plan, ledger, crew, repertoire, guide, reap_dead, say)
     again: dict[Kind, str] = {}
+    is_interrupted = False
     try:
         campaign.run()
         for driver, times in plan.confirm.items():
@@ -59,11 +65,12 @@ def nightly(args: argparse.Namespace) -> int:
             confirming = Crew(worker_command(driver, history), plan.clusters if driver == plan.driver else 1)
             confirm(folder, plan, ledger, confirming, driver, times, again)
     except KeyboardInterrupt:
-        say("interrupted: it goes on where it was when it is begun again")
+        is_interrupted = True
+        say(f"interrupted: finished episodes are kept; the same command with --output {folder} goes on")
     finally:
-        status = write_night(folder, ledger, history, plan.least, again)
-        ledger.close()
-    return status
+        with uninterrupted(), contextlib.closing(ledger):
+            status = write_night(folder, ledger, history, plan.least, again)
+    return INTERRUPTED if is_interrupted and status != PROMISE_BROKE else status
 
 
 def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], Repertoire]:
@@ -88,7 +95,7 @@ def _guide(plan: Plan, history: Path, project: Project) -> Guide:
     from fenceline.chaos.memory import remembered
     from fenceline.model.load import name_for_schedules
 
-    with remembered(history) as memory:
+    with reporting_full_disk(history.parent), remembered(history) as memory:
         return Guide(memory.hits(), [one for topology in plan.topologies
                                      for one in memory.courses(name_for_schedules(topology, project.topologies))])
 
@@ -119,22 +126,35 @@ def confirm(folder: Path, plan: Plan, ledger: Ledger, crew: Crew, driver: str, t
 
 
 def write_night(folder: Path, ledger: Ledger, history: Path, least: int, again: dict[Kind, str]) -> int:
-    """Writes the report of the campaign in ``folder`` beside it; returns the exit status."""
+    """Writes the report of the campaign in ``folder`` beside it; returns the exit status.
+
+    Raises:
+        HostError: If the history or the report cannot be written. The results are printed all the same.
+    """
     from fenceline.chaos.memory import remembered
-    from fenceline.chaos.night import junit, take_stock
+    from fenceline.chaos.night import Night, junit, take_stock
     from fenceline.chaos.nightallure import write_allure
     from fenceline.chaos.nightpage import page_of
 
     entries = list(ledger.entries())
-    with remembered(history) as memory:
-        night = take_stock(folder.name, entries, memory, least, again)
-        page = page_of(night, memory, folder)
+    night = Night(folder.name, tuple(entries), (), (), least)
     try:
-        (folder / "report.html").write_text(page, encoding="utf-8")
-        (folder / "junit.xml").write_text(junit(night), encoding="utf-8")
-        write_allure(night, folder)
+        with reporting_full_disk(history.parent), remembered(history) as memory:
+            night = take_stock(folder.name, entries, memory, least, again)
+            page = page_of(night, memory, folder)
+        with reporting_full_disk(folder):
+            replace_file(folder / "junit.xml", junit(night))
+            replace_file(folder / "report.html", page)
+            write_allure(night, folder)
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; what was played is in {ledger.path}") from error
+    finally:
+        _print_night(night)
+    print(folder / "report.html")
+    return night.status
+
+
+def _print_night(night: Night) -> None:
     for finding in night.findings:
         print(f"{'new' if finding.is_new else 'known':6}{finding.count:>4} {finding.topology}: {finding.kind}\n"
               f"           {finding.folder}" + (f"\n           played again, {finding.again}" if finding.again else ""))
@@ -143,5 +163,3 @@ def write_night(folder: Path, ledger: Ledger, history: Path, least: int, again: 
     print(night.tally)
     if night.too_little:
         print(f"too little was proven: {night.too_little}")
-    print(folder / "report.html")
-    return night.status

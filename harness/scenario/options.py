@@ -35,12 +35,14 @@ _OPTIONS: dict[str, dict[str, Any]] = {
                 "help": "Debian's release of the guests whose topology does not say it: " + ", ".join(get_args(Release))
                         + " (default: bookworm)"},
     "scheduler": {"metavar": "ADDRESS",
-                  "help": "run the scenarios on the hypervisors that are at this dask scheduler (fenceline worker)"},
+                  "help": "run the scenarios on the hypervisors of this scheduler: tls://HOST:8786 (fenceline worker)"},
+    "certificates": {"type": Path, "metavar": "DIR",
+                     "help": "the folder with ca.pem, client.pem and client.key from `fenceline certificates`"},
     "rebuild": {"action": "store_true", "help": "a new cluster for every scenario, never reuse one"},
     "reuse": {"action": "store_true", "help": "reuse clusters in virtual time, too: twice as quick, but such a run "
                                               "can't be had again from its seed"},
 }
-_HAVE_NO_SHORT_NAME = ("seed", "point")  # a dozen plugins have something to sow
+_HAVE_NO_SHORT_NAME = ("seed", "point", "certificates")  # other plugins are likely to use these
 
 
 def add_options(parser: pytest.Parser) -> None:

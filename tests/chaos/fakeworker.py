@@ -1,5 +1,6 @@
 """A worker without clusters: ``python -m tests.chaos.fakeworker SCRIPT``. The script is a JSON file: what becomes of
-the episode of a number ("hang", "die", "fail"); each play adds a line to the file beside it."""
+the episode of a number ("hang", "die", "fail", "fill" the disk);
+each play adds a line to the file beside it."""
 
 from __future__ import annotations
 
@@ -13,6 +14,7 @@ from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import SCHEDULE, Schedule, dump_schedule
 from fenceline.chaos.worker import serve
 from fenceline.model.verdict import Verdict
+from tests.small_disk import fill
 
 
 def main() -> None:
@@ -33,6 +35,8 @@ def main() -> None:
         (run / SCHEDULE).write_text(dump_schedule(schedule))
         (run / "events.jsonl").write_text("x" * 5000)
         (run / "timeline.svg").write_text('<svg><g id="a"/></svg>')
+        if what == "fill":
+            fill(folder.parents[2])
         hits = (("steady", "stun", "serves", ""),)
         if what.startswith("fail"):
             return Outcome(Verdict.FAIL, "single mount: twice", ("single mount",), str(run), 1, hits,

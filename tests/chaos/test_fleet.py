@@ -169,7 +169,7 @@ def test_a_worker_that_runs_something_else_is_refused(scheduler, workers, tmp_pa
 
 def test_a_scheduler_that_is_not_there_is_told(monkeypatch):
     monkeypatch.setattr(fleet_module, "_ANSWERS_WITHIN", 0.5)
-    with pytest.raises(HostError, match=r"the scheduler tcp://127.0.0.1:1 can't be reached.*dask scheduler"):
+    with pytest.raises(HostError, match=r"the scheduler tcp://127.0.0.1:1 can't be reached.*fenceline scheduler"):
         Fleet("tcp://127.0.0.1:1", IDENTITY)
 
 

@@ -1,0 +1,140 @@
+"""A fleet needs mutual TLS unless it is on loopback, and opens no other port."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import socket
+import ssl
+import stat
+import subprocess
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from fenceline.chaos import fleet
+from fenceline.chaos.tls import FleetSecurityError, create_certificates, endpoint
+from fenceline.cli import main
+from fenceline.core.errors import HostError
+from tests.chaos.test_spread import FAILS, PATIENT
+from tests.clocks import PATIENCE
+from tests.fakecluster import ROOT
+from tests.scenario.test_plugin import CONFTEST, session
+
+psutil = pytest.importorskip("psutil", reason="fenceline[fleet] is not installed")
+
+#: `fenceline` on a host that has no guest image and no kernel.
+_FENCELINE = """
+import sys, fenceline.chaos.worker, fenceline.cli, fenceline.host.info
+fenceline.host.info.Host.image = lambda self: object()
+fenceline.chaos.worker.provide_kernel = lambda *_: None
+sys.exit(fenceline.cli.main(sys.argv[1:]))
+"""
+
+
+@contextlib.contextmanager
+def running(folder, greeting: str, *words: object) -> Iterator[tuple[subprocess.Popen, str]]:
+    """Run a command of a fleet; yield it and its line with ``greeting``. It must end cleanly on SIGTERM."""
+    environment = {**os.environ, "PYTHONPATH": str(ROOT), "FENCELINE_STATE": str(folder / "state"),
+                   "FENCELINE_CACHE": str(folder / "cache")}
+    with subprocess.Popen([sys.executable, "-c", _FENCELINE, *map(str, words)], stderr=subprocess.PIPE, text=True,
+                          env=environment, cwd=folder) as process:
+        try:
+            yield process, next(line.strip() for line in process.stderr if greeting in line)
+            process.send_signal(signal.SIGTERM)
+            output = process.communicate(timeout=PATIENCE)[1]
+            assert process.returncode == 0, output
+        finally:
+            process.kill()
+
+
+@contextlib.contextmanager
+def running_fleet(folder, protocol: str, *options: object) -> Iterator[tuple[str, list[tuple[str, int]]]]:
+    """Run a scheduler and a worker; yield the scheduler's address and all addresses that the two listen on."""
+    with running(folder, "scheduler at ", "scheduler", f"{protocol}://127.0.0.1:0", *options) as (scheduler, line):
+        address = line.split()[-1]
+        with running(folder, "clusters at a time", "worker", address, *options) as (worker, _):
+            yield address, [tuple(connection.laddr) for process in (scheduler, worker)
+                            for connection in psutil.Process(process.pid).net_connections()
+                            if connection.status == psutil.CONN_LISTEN]
+
+
+@pytest.fixture(scope="module")
+def certificates(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("tls") / "fleet"
+    assert main(["certificates", str(folder)]) == 0
+    return folder
+
+
+@pytest.fixture(scope="module")
+def tls_fleet(certificates):
+    with running_fleet(certificates.parent, "tls", "--certificates", certificates) as started:
+        yield started
+
+
+def test_keys_are_private_and_never_overwritten(certificates, capsys):
+    keys = {path.name: stat.S_IMODE(path.stat().st_mode) for path in certificates.iterdir()
+            if b"PRIVATE" in path.read_bytes()}
+    assert keys == dict.fromkeys(("client.key", "scheduler.key", "worker.key"), 0o600)
+    assert main(["certificates", str(certificates)]) == 2 and "never overwritten" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("address", [
+    "tcp://192.0.2.1:8786", "192.0.2.1:8786", "tcp://0.0.0.0:8786", "tcp://:8786", "tcp://[::]:8786", "ws://192.0.2.1:1",
+    "tcp://127.0.0.1.example.invalid:1", "tcp://localhost@192.0.2.1:1", "tls://192.0.2.1:8786", "tcp://127.0.0.1:x"])
+def test_an_unprotected_address_is_refused_before_any_connection(address, capsys, monkeypatch):
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: pytest.fail("it tried to connect"))
+    for command in ("scheduler", "worker"):
+        assert main([command, address]) == 2 and "tls://" in capsys.readouterr().err
+    with pytest.raises(FleetSecurityError):
+        fleet.Fleet(address, {})
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "[::1]"])
+def test_loopback_needs_no_certificates(host):
+    assert endpoint(f"tcp://{host}", None, "client").port == 8786
+
+
+def test_missing_and_expired_certificates_are_named(tmp_path):
+    with pytest.raises(FleetSecurityError, match="a worker needs ca.pem, worker.pem and worker.key"):
+        endpoint("tls://host", tmp_path, "worker")
+    create_certificates(tmp_path, 0)
+    with pytest.raises(FleetSecurityError, match="worker.pem expired on"):
+        endpoint("tls://host", tmp_path, "worker")
+
+
+def test_every_port_of_a_fleet_turns_strangers_away(tls_fleet, tmp_path):
+    create_certificates(tmp_path, 1)
+    _, ports = tls_fleet
+    assert len({port for _, port in ports}) == 2, "one for the scheduler, one for the worker, none for HTTP"
+    for port in {port for _, port in ports}:
+        for has_certificate in (False, True):
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            if has_certificate:
+                context.load_cert_chain(tmp_path / "client.pem", tmp_path / "client.key")
+            greeting = b""  # dask greets every peer that it accepts
+            with socket.create_connection(("127.0.0.1", port), PATIENCE) as plain, \
+                    contextlib.suppress(ssl.SSLError, ConnectionError), context.wrap_socket(plain) as secured:
+                greeting = secured.recv(1)
+            assert not greeting
+
+
+def test_a_client_refuses_the_scheduler_of_another_fleet(tls_fleet, tmp_path, monkeypatch):
+    monkeypatch.setattr(fleet, "_ANSWERS_WITHIN", 2)
+    create_certificates(tmp_path, 1)
+    with pytest.raises(HostError, match="certificates from the same"):
+        fleet.Fleet(tls_fleet[0], {}, certificates=tmp_path)
+
+
+def test_scenarios_run_over_tls(tls_fleet, certificates, tmp_path):
+    done = session(tmp_path, FAILS, conftest=CONFTEST + PATIENT,
+                   options=(f"--fenceline-scheduler={tls_fleet[0]}", f"--fenceline-certificates={certificates}"))
+    assert "1 failed, 1 skipped" in done.output and "single mount: as the tag says" in done.output, done.output
+
+
+def test_without_tls_the_worker_listens_on_loopback_only(tmp_path):
+    with running_fleet(tmp_path, "tcp") as (_, ports):
+        assert [host for host, _ in ports] == ["127.0.0.1", "127.0.0.1"]
