@@ -59,6 +59,8 @@ class Campaign:
     say: Callable[[str], None] = lambda line: None
     clock: Callable[[], float] = HOST_CLOCK.now
     origin: str = "fenceline chaos nightly"
+    #: Called before running episodes are ended early, which can take a while.
+    on_stop: Callable[[], None] = lambda: None
     _ticked: float = 0.0
     _gone: int = 0
     #: Outcomes that are known and not yet in the ledger.
@@ -112,7 +114,7 @@ class Campaign:
         was_busy = bool(self.crew.busy)
         if was_busy:
             with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on the full disk
-                self.say("stopping: the running episodes are ended and their machines are removed")
+                self.on_stop()
         for news in self.crew.close():
             self._unrecorded[news.number] = checked_outcome(news.outcome, self._place(news.number))
         finished = {}

@@ -55,7 +55,8 @@ def nightly(args: argparse.Namespace) -> int:
         crew = Crew(worker_command(plan.driver, history, plan.reuse), plan.clusters)
     end_as_by_ctrl_c()
     say(f"{folder}: go on with it by: fenceline chaos nightly {args.plan} --output {folder}")
-    campaign = Campaign(folder, plan, ledger, crew, repertoire, guide, reap_dead, say)
+    campaign = Campaign(folder, plan, ledger, crew, repertoire, guide, reap_dead, say,
+                        on_stop=lambda: say("stopping: the running episodes are ended and their machines are removed"))
     again: dict[Kind, str] = {}
     is_interrupted = False
     try:
