@@ -240,7 +240,7 @@ def test_the_options_of_a_command_on_a_node_are_its_own():
         (["chaos", "run", "web-iscsi", "--dry-run", "--service", "db"], 2,
          "service: the topology 'web-iscsi' has no 'db'; there are web"),
         (["chaos", "run", "web-iscsi", "--dry-run", "--length", "1s"], 2, "fits into 1 s: give an episode more time"),
-        (["worker", "scheduler.invalid"], 1, "missing port number in address 'scheduler.invalid'"),
+        (["worker", "scheduler.invalid"], 2, "write tls://HOST:PORT"),
         (["worker", "tcp://scheduler.invalid:8786"], 2, "tcp://scheduler.invalid:8786 has no TLS"),
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else None,
