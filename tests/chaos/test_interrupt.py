@@ -94,14 +94,18 @@ def test_an_episode_that_has_its_verdict_is_kept_and_its_teardown_is_finished(tm
     assert (tmp_path / "down").exists()
 
 
-@pytest.mark.parametrize("route", ["dask", "ssh"])
-def test_scenarios_elsewhere_are_stopped_and_finished_ones_are_reported(tmp_path, uri, route):  # noqa: F811
-    (tmp_path / "conftest.py").write_text(CONFTEST + PATIENT + f"HERE = pathlib.Path({str(tmp_path)!r})\n")
-    (tmp_path / "f.feature").write_text(PASSES + """
+def _write_long_project(folder: Path) -> None:
+    (folder / "conftest.py").write_text(CONFTEST + PATIENT + f"HERE = pathlib.Path({str(folder)!r})\n")
+    (folder / "f.feature").write_text(PASSES + """
       Scenario: Long
         Given the topology "web-iscsi" is up and "web" is answering
         When it takes long
 """)
+
+
+@pytest.mark.parametrize("route", ["dask", "ssh"])
+def test_scenarios_elsewhere_are_stopped_and_finished_ones_are_reported(tmp_path, uri, route):  # noqa: F811
+    _write_long_project(tmp_path)
     with contextlib.ExitStack() as stack:
         option = (f"--fenceline-libvirt-uri={uri()}" if route == "ssh" else
                   f"--fenceline-scheduler={stack.enter_context(running_fleet(tmp_path, 'tcp'))[0]}")
@@ -145,3 +149,13 @@ def test_ctrl_c_twice_removes_real_machines(tmp_path):
     assert not [undo["pid"] for undo in made if "pid" in undo and Path(f"/proc/{undo['pid']}").exists()]
     assert not _processes_with(str(tmp_path)) and not Path(f"/run/netns/fl-{journal.stem}").exists()
     assert not journal.exists() and not list(tmp_path.glob("night/episodes/*"))
+
+
+def test_a_worker_that_is_stopped_removes_its_machines_first(tmp_path):
+    _write_long_project(tmp_path)
+    with contextlib.ExitStack() as stack:
+        with running_fleet(tmp_path, "tcp") as (address, _):
+            client = stack.enter_context(started(tmp_path, (f"--fenceline-scheduler={address}",)))
+            stack.callback(client.kill)
+            eventually(lambda: (tmp_path / "waiting").exists() or client.poll() is not None, "it to take long")
+        assert (tmp_path / "down").exists()
