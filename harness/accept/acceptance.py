@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import confined
 from fenceline.model.run_folder import write_run_file
 from fenceline.model.verdict import Verdict
 from fenceline.reports.acceptance import Row, acceptance_page, read_row, sentence
@@ -40,13 +41,13 @@ def read_told(project: Path) -> dict[str, Any]:
     Raises:
         FencelineError: ``project`` is no adopted project.
     """
-    path = project / TOLD
+    path = confined(project, TOLD)
     try:
         told = json.loads(path.read_text(encoding="utf-8"))
     except FileNotFoundError:
         raise FencelineError(f"there is no {TOLD} in {project}: `fenceline adopt FILES...` makes a project, and "
                              "`accept` is run in it") from None
-    except (OSError, ValueError) as error:
+    except (OSError, ValueError, RecursionError) as error:
         raise FencelineError(f"{path}: {error}: adopt the cluster again") from error
     missing = {"topology", "findings", "shows", "fates", "budget", "budget_shown", "questions"} - (
         told.keys() if isinstance(told, dict) else set())
@@ -57,7 +58,7 @@ def read_told(project: Path) -> dict[str, Any]:
 
 def new_folder(project: Path) -> Path:
     """Where the runs and the report of an acceptance go."""
-    folder = project / "reports" / f"acceptance-{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}"
+    folder = confined(project, f"reports/acceptance-{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}")
     folder.mkdir(parents=True, exist_ok=True)
     return folder
 
@@ -69,7 +70,7 @@ def run(project: Path, folder: Path, options: Sequence[str]) -> int:
     Raises:
         FencelineError: there is no feature to run.
     """
-    if not (project / FEATURE).is_file():
+    if not confined(project, FEATURE).is_file():
         raise FencelineError(f"there is no {FEATURE} in {project}")
     # whoever ends us means the clusters, too
     command = ["setpriv", "--pdeathsig", "TERM", sys.executable, "-m", "pytest", FEATURE, "--fenceline-runs-dir",
@@ -80,7 +81,7 @@ def run(project: Path, folder: Path, options: Sequence[str]) -> int:
 def planned(project: Path) -> int:
     """How many scenarios the project has."""
     try:
-        text = (project / FEATURE).read_text(encoding="utf-8")
+        text = confined(project, FEATURE).read_text(encoding="utf-8")
     except OSError:
         return 0
     return sum(line.strip().startswith("Scenario:") for line in text.splitlines())
@@ -128,10 +129,13 @@ def write_pdf(page: Path) -> Path:
 
 
 def _rows(folder: Path, told: dict[str, Any]) -> list[Row]:
-    runs = folder / _RUNS if (folder / _RUNS).is_dir() else folder
+    runs = confined(folder, _RUNS) if (folder / _RUNS).is_dir() else folder
     found: dict[str, Row] = {}
     for path in sorted(runs.iterdir()) if runs.is_dir() else ():
-        row = read_row(path, told["shows"]) if (path / "events.jsonl").is_file() else None
+        if not (path / "events.jsonl").is_file():
+            continue
+        confined(runs, f"{path.name}/run.json")
+        row = read_row(path, told["shows"])
         if row is not None:
             found[row.scenario] = row  # the last run of a scenario counts
     return list(found.values())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from typing import Any
 
 from fenceline.accept.bmc import USER, speak
@@ -11,13 +12,14 @@ from fenceline.accept.cibview import Primitive, copied
 from fenceline.accept.fate import Fates
 from fenceline.accept.fencetimes import ADDRESS, ASK_ONLY, BY_KEYS, SPEAK_IPMI, fencing_seconds, hosts, is_sbd
 from fenceline.accept.outlets import AGENT
+from fenceline.accept.project_paths import is_active, is_guest_path
 from fenceline.accept.shape import Shape
 from fenceline.accept.standins import AGENT as STANDIN
 from fenceline.accept.standins import PROGRAM, SERVER, TABLE, StandIn, fence_agent, fence_plugin, unit
+from fenceline.core.errors import FencelineError
+from fenceline.core.masking import is_secret
 from fenceline.importers.cibbuild import add_pairs
-from fenceline.importers.cibvalues import is_secret
 from fenceline.importers.fencedevices import TOYS
-from fenceline.importers.scrub import scrubbed
 from fenceline.importers.xmltree import Element
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Filesystem, Topology
@@ -44,7 +46,7 @@ class CibWriter:
         self._filesystems(root)
         self._ids(root)
         self._rename(root)
-        self._secrets(root)
+        self._device_passwords(root)
         self._remotes(root)
         self._bundles(root)
         self._unsaid(root)
@@ -249,10 +251,11 @@ class CibWriter:
                 if value is not None:
                     pair.attributes["value"] = value
         for path, target in shape.volumes.links.items():
-            if path != target:
-                self.setup.append(f"mkdir -p {path.rpartition('/')[0]}; ln -sfn {target} {path}")
+            if path != target and path.startswith("/"):
+                self.setup.append(f"mkdir -p {shlex.quote(path.rpartition('/')[0] or '/')}; "
+                                  f"ln -sfn {target} {shlex.quote(path)}")
         for one in shape.cib.resources:
-            if one.type == "Filesystem" and re.fullmatch(r"/[\w./-]+", one.value("directory")):
+            if one.type == "Filesystem" and is_guest_path(one.value("directory")):
                 self.setup.append(f"mkdir -p {one.value('directory')}")
 
     def _ids(self, root: Element) -> None:
@@ -273,12 +276,15 @@ class CibWriter:
                 if word in _NAMED and pattern.search(value):
                     one.attributes[word] = pattern.sub(lambda match: names[match[1]], value)
 
-    def _secrets(self, root: Element) -> None:
-        for one in root.walk():
-            if one.tag == "nvpair" and is_secret(one.get("name")) and one.get("value"):
-                one.attributes["value"] = "@bmc-password@"
-            elif one.tag == "nvpair" and one.get("value"):
-                one.attributes["value"] = scrubbed(one.get("value"))
+    def _device_passwords(self, root: Element) -> None:
+        """Fencing devices get the fabric's password. Other secrets keep their substitutes, as in service files."""
+        devices = [one for one in root.walk() if one.get("class") == "stonith"]
+        devices += [_find(root, device.id) for device in self._cib.devices]  # their class may be a template's
+        shared = {one.get("id-ref") for device in devices for one in device.walk()} - {""}
+        devices += [one for one in root.walk() if one.get("id") in shared]
+        for pair in (one for device in devices for one in device.walk()):
+            if pair.tag == "nvpair" and is_secret(pair.get("name")) and pair.get("value"):
+                pair.attributes["value"] = "@bmc-password@"
 
     @staticmethod
     def _without(element: Element, name: str) -> None:
@@ -287,6 +293,10 @@ class CibWriter:
 
     def _stand_ins(self) -> None:
         made = self._shape.standins
+        for one in self._cib.primitives:
+            if is_active(one.type) or is_active(one.provider):
+                raise FencelineError(f"{one.place}: a stub for {one.agent} would be a file that pytest runs on the "
+                                     "host: rename the agent")
         if made:
             self.files[PROGRAM] = (SERVER, 0o755)
             self.files[TABLE] = ("\n".join(one.line for one in made.values()) + "\n", 0o644)

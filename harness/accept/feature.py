@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 from fenceline.accept.budget import Budget
 from fenceline.accept.finding import Finding
+from fenceline.core.masking import one_line
 from fenceline.judge.faultlog import serves_clients
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Service, Topology
@@ -57,7 +58,7 @@ def feature(topology: Topology, budget: Budget, findings: list[Finding]) -> str:
             lines.append(f"    {'And' if kind == before else kind} {text}")
             before = kind
         lines.append("")
-    return "\n".join(lines)
+    return "\n".join(map(one_line, lines))  # a line break in a name from input would begin a step
 
 
 def shows(finding: Finding) -> list[str]:

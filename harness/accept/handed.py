@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -18,7 +19,6 @@ _SBD_DUMP = re.compile(r"^==\s*Dumping header on disk ", re.MULTILINE)
 _SBD_SETTINGS = re.compile(r"^\s*SBD_[A-Z_]+=", re.MULTILINE)
 _ON_NODE = re.compile(r"(/(?:etc|usr|var|srv|opt|lib)/[\w./@-]+)")
 _SOSREPORT = re.compile(r"sosreport-([A-Za-z][\w-]*?)(?:-\d.*)?$")
-_MOST_FILES = 400
 
 #: How a configuration of Pacemaker is got.
 CIB_WANTED = ("the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml of a stopped one), "
@@ -67,12 +67,14 @@ def hand_over(paths: Sequence[str]) -> list[Handed]:
     Raises:
         FencelineError: one can't be read, is a template or no text; none is of a cluster.
     """
-    read = [one for path in paths for one in sources_at(path)]
-    if not read:
+    return of_unpacked(sources_at(paths), paths)
+
+
+def of_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[Handed]:
+    """``hand_over`` for the ``sources`` that were already read from ``paths``."""
+    if not sources:
         raise FencelineError(f"there is no file in {', '.join(paths)}")
-    if len(read) > _MOST_FILES:
-        raise FencelineError(f"{len(read)} files: a cluster has not so many; hand over those of its configuration")
-    return of_sources(_renamed(read))
+    return of_sources(_renamed(sources))
 
 
 def only_there(names: Sequence[str]) -> str:
@@ -80,6 +82,11 @@ def only_there(names: Sequence[str]) -> str:
     told = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
     return (f"there is only {told}: what the cluster runs, and how it is told, is missing. Give {CIB_WANTED}; or ha.cf "
             "and haresources; or keepalived.conf of each director; or cluster.conf")
+
+
+def not_read(sources: Iterable[Source]) -> list[str]:
+    """Return a message for each entry that was not read, since the user may have counted on it."""
+    return [f"{source.name}: not read: {source.why}" for source in sources if isinstance(source, NoText)]
 
 
 def of_sources(sources: Sequence[Source]) -> list[Handed]:
@@ -107,7 +114,10 @@ def of_sources(sources: Sequence[Source]) -> list[Handed]:
         names = [source.name for source, _ in given]
         is_of_a_service = failed is not None and " is not recognised;" in failed.message and all(
             name.endswith((".cfg", ".cnf", ".conf")) for name in names)
-        raise failed if failed and not is_of_a_service else FencelineError(only_there(names))
+        error = failed if failed and not is_of_a_service else FencelineError(only_there(names))
+        if unread := not_read(sources):
+            raise FencelineError("\n  ".join((error.message, *unread)), error.detail)
+        raise error
     found: list[Handed] = []
     for source, kind in given:
         is_copy = kind in (*CIB, "corosync.conf") and any(one.kind == kind and one.source.text == source.text
@@ -151,8 +161,9 @@ def _renamed(sources: Sequence[Source]) -> list[Source]:
         common += 1
     found: dict[str, Source] = {}
     for path, source in zip(parts, sources, strict=True):
-        name = called = "/".join(part for part in path[common:] if part not in ("..", "/", "//"))
+        name = called = "/".join(part for part in path[common:] if part not in ("..", "/", "//")) or "unnamed"
+        numbers = itertools.count(len(found))
         while called in found and found[called].text != source.text:
-            called = f"{name}-{len(found)}"
+            called = f"{name}-{next(numbers)}"
         found.setdefault(called, replace(source, name=called))
     return list(found.values())

@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from fenceline.accept.allow_lists import check_names
 from fenceline.accept.cibview import Cib
 from fenceline.accept.handed import CIB_WANTED, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, Handed, only_there
 from fenceline.accept.newest import newest
@@ -165,7 +166,7 @@ def read_original(files: Sequence[Handed], tools: Tools | None = None) -> Origin
         FencelineError: one can't be read, they are of two clusters, or what tells the services is missing.
     """
     original = Original([one for one in files if one.kind != NO_TEXT])
-    original.same += [(one.name, "a file that is no text") for one in files if one.kind == NO_TEXT]
+    original.same += [(one.name, one.source.why) for one in files if one.kind == NO_TEXT]
     files, same = newest(original.files)
     original.same += same
     kinds = {one.kind for one in files}
@@ -268,6 +269,7 @@ def _cib(original: Original, one: Handed, tools: Tools | None) -> Cib:
             original.corosync = File(one.source, setup)
     # what it says is read as sysconfig of sbd is
     notes = [note for note in draft.notes if "pcs stonith sbd enable" not in note]
+    check_names(one.source, root)
     tool = "crmsh" if one.kind == "crm" else "pcs"
     if tools is None:
         original.read_by = f"our own reader: {tool} itself needs root, and the guest image (fenceline image)"
@@ -296,15 +298,18 @@ def _by_its_own(original: Original, one: Handed, tools: Tools, own: Element,
         asked = {call.line for call in calls if not call.is_of_setup}
         read = by_pcs(tools, one.source, calls, original.members or [
             node.get("uname") for block in own.all("nodes") for node in block.all("node")], own)
-    original.against += read.against
     unread = {note.partition(": ")[0] for note in notes}
+    for place, words in read.withheld:
+        if place not in unread:  # our reader knows it, so the tool's CIB would lack something
+            raise ToolsError(f"{place}: {words}")
+    original.against += read.against
     lost = [(place, words) for place, words in read.refused if one.kind == "crm" or place in unread]
     if len(lost) < len(read.refused):
         # what an older release took, and our reader knows
         original.outdated += [one for one in read.refused if one not in lost]
         return own, notes
     kept = [note for note in notes if not any(note.startswith(f"{one.source.at(line)}: ") for line in asked)]
-    return read.root, [*kept, *(f"{place}: {words}" for place, words in lost)]
+    return read.root, [*kept, *(f"{place}: {words}" for place, words in (*lost, *read.withheld))]
 
 
 def _addresses_only(original: Original) -> int:

@@ -8,6 +8,7 @@ import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
+from fenceline.accept.allow_lists import crm_objection, pcs_objection
 from fenceline.accept.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
 from fenceline.importers.crmscript import once, statements, with_members
@@ -81,11 +82,12 @@ json.dump(found, open("told.json", "w"))
 @dataclass(slots=True)
 class Read:
     """``root``: the configuration that the tool made; ``refused``: [(place, what it said)]; ``against``: the same of
-    what it made all the same."""
+    what it made all the same; ``withheld``: the same of what the allow list kept from it."""
 
     root: Element
     refused: list[tuple[str, str]] = field(default_factory=list)
     against: list[tuple[str, str]] = field(default_factory=list)
+    withheld: list[tuple[str, str]] = field(default_factory=list)
 
 
 def by_crm(tools: Tools, source: Source, own: Element, members: Sequence[str] = ()) -> Read:
@@ -97,6 +99,9 @@ def by_crm(tools: Tools, source: Source, own: Element, members: Sequence[str] = 
     """
     told = [(number, _GONE.sub("", text)) for number, text in once(with_members(
         statements(source), members))]
+    withheld = [(source.at(number), f"crmsh refuses it, or might run it, and was not asked: {objection}")
+                for number, text in told if (objection := crm_objection(text))]
+    told = [(number, text) for number, text in told if not crm_objection(text)]
     refused: list[tuple[str, str]] = []
     for _ in range(_MOST_TRIES):
         found = tools.run(_CRM, {"crm.txt": "".join(f"{text}\n" for _, text in told)})
@@ -114,7 +119,8 @@ def by_crm(tools: Tools, source: Source, own: Element, members: Sequence[str] = 
             there = {source.at(number) for number, text in told for one in root.all("resources") for inner in one.walk()
                      if text.split()[1:2] == [inner.get("id")]}
             return Read(root, [one for one in refused if one[0] not in there],
-                        [(place, words.replace("refuses it", "says")) for place, words in refused if place in there])
+                        [(place, words.replace("refuses it", "says")) for place, words in refused if place in there],
+                        withheld)
         if not bad:
             raise ToolsError("crmsh: " + ("; ".join(said)[:300] or found["said"][:300] or "it made no configuration"))
         # as on a terminal: what is refused is not there, the rest is
@@ -141,7 +147,10 @@ def by_pcs(tools: Tools, source: Source, calls: list[Call], members: list[str], 
     """
     nodes = "".join(f'<node id="{number}" uname="{name}"/>' for number, name in enumerate(members, 1)
                     if re.fullmatch(r"[\w.:-]+", name))
-    asked = [one for one in calls if not one.is_of_setup]
+    of_cib = [one for one in calls if not one.is_of_setup]
+    withheld = [(source.at(one.line), f"not passed to pcs: {objection}")
+                for one in of_cib if (objection := pcs_objection(one.words))]
+    asked = [one for one in of_cib if not pcs_objection(one.words)]
     found = tools.run(_PCS, {"nodes": nodes, "calls.py": _CALLS,
                              "calls.json": json.dumps([list(one.words) for one in asked])})
     root = _configuration(found.get("cib.xml", ""))
@@ -172,7 +181,7 @@ def by_pcs(tools: Tools, source: Source, calls: list[Call], members: list[str], 
     for one in root.walk():
         if one.tag == "node":
             one.line = next((line for (tag, _), line in known.items() if tag == "node"), 1)
-    return Read(root, refused)
+    return Read(root, refused, withheld=withheld)
 
 
 def _configuration(text: str) -> Element | None:

@@ -5,32 +5,35 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import PurePosixPath
 from typing import Any
 
 import yaml
 
-from fenceline.accept.adopted import Project
+from fenceline.accept.adopted import CONFIG, Project
+from fenceline.accept.allow_lists import check_names
 from fenceline.accept.budget import Budget, budget
 from fenceline.accept.cibwriter import CibWriter
 from fenceline.accept.cman import on_pacemaker
 from fenceline.accept.corosyncwriter import corosync_text
-from fenceline.accept.fate import Fates, masked, secrets, without_secrets
+from fenceline.accept.fate import Fates
 from fenceline.accept.feature import feature, shown_by
 from fenceline.accept.finding import Finding, find
 from fenceline.accept.findings.tickets import booth_files
-from fenceline.accept.handed import SBD_DUMP, SBD_SETTINGS, SERVICE, Handed
+from fenceline.accept.handed import NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, Handed, not_read
 from fenceline.accept.original import OnlyMembersError, Original, read_original
 from fenceline.accept.ownwords import verified
+from fenceline.accept.project_paths import inert, is_active, is_guest_path
 from fenceline.accept.shape import Shape, check
 from fenceline.accept.telling import telling
 from fenceline.accept.tools import Tools, ToolsError
 from fenceline.accept.translated import translate
 from fenceline.core.errors import FencelineError
+from fenceline.core.masking import mask, one_line, with_throwaway_keys
 from fenceline.importers.checked import topology_of
 from fenceline.importers.kinds import printed_by
-from fenceline.importers.scrub import scrubbed
+from fenceline.importers.secret_search import without_secrets
 from fenceline.model.topology import Topology
 
 #: Folders on a member into which a file that somebody handed over may go.
@@ -38,10 +41,19 @@ _MAY_GO = ("/etc/", "/usr/local/", "/usr/lib/ocf/", "/opt/", "/srv/", "/var/lib/
 _USUAL_BUDGET = 60.0  # s: of who does not say what he runs
 _PYTEST = """\
 [pytest]
+testpaths = features
+norecursedirs = .* config adopted reports
 fenceline_features = features
 fenceline_topologies = topologies
 markers =
     acceptance: what the adopted cluster must survive
+"""
+_GITIGNORE = """\
+# The source configuration has passwords in it.
+/config/
+/reports/
+__pycache__/
+.pytest_cache/
 """
 
 
@@ -49,18 +61,33 @@ def make_project(files: list[Handed], name: str | None = None, given: str | None
                  stood_in: frozenset[str] = frozenset(), tools: Tools | None = None) -> Project:
     """The project of the cluster that ``files`` are of; ``given`` is its failover budget, ``stood_in`` are resources to
     be stood in for although they could run; ``tools``, where there are any, read crm text and pcs commands, and say
-    what they have against what is run.
+    what they have against what is run. Only the copies in ``config/`` have the files' secrets.
 
     Raises:
         FencelineError: they are no whole cluster, or one that nobody could run, or can't be read; with the place, and
             what can be seen in the text all the same.
     """
+    sources = without_secrets([file.source for file in files])
+    try:
+        project = _adopt([replace(file, source=source) for file, source in zip(files, sources, strict=True)],
+                         name, given, stood_in, tools)
+    except FencelineError as error:
+        raise FencelineError("\n  ".join((error.message, *not_read(sources))), error.detail) from error
+    for file in files:
+        if file.kind != NO_TEXT:
+            project.files[f"{CONFIG}/{inert(file.name)}"] = (file.source.text, 0o600)
+    return project
+
+
+def _adopt(files: list[Handed], name: str | None, given: str | None, stood_in: frozenset[str],
+           tools: Tools | None) -> Project:
+    """``make_project`` of ``files`` without secrets, and without ``config/``."""
     try:
         original = read_original(files, tools)
     except OnlyMembersError as error:
         raise _with_findings(error, find(error.original, _USUAL_BUDGET)) from error
     its_budget = budget(original, given)
-    findings = find(original, its_budget.total)
+    findings = [replace(one, text=one_line(one.text)) for one in find(original, its_budget.total)]
     try:
         return _project(original, name, its_budget, findings, stood_in, tools)
     except FencelineError as error:
@@ -101,14 +128,11 @@ def _project(original: Original, name: str | None, its_budget: Budget, findings:
                                        made.get("adopted/corosync.conf", ("", 0))[0])
         except ToolsError as error:
             project.refused += [(original.cib.source.name, f"crm_verify could not be asked: {error}")]
-    project.files = {f"config/{one.name}": (one.source.text, 0o600) for one in original.files} | made
-    project.files[f"topologies/{topology.name}.yaml"] = (
-        _head(its_budget) + scrubbed(yaml.safe_dump(raw, sort_keys=False)), 0o644)
-    project.files["features/acceptance.feature"] = (feature(topology, its_budget, findings), 0o644)
-    hidden = secrets(original)
-    project.files["adoption.md"] = (masked(telling(project), hidden), 0o644)
-    project.files["adoption.json"] = (masked(_data(project), hidden), 0o644)
-    project.files["pytest.ini"] = (_PYTEST, 0o644)
+    project.files = made | {
+        f"topologies/{topology.name}.yaml": (_head(its_budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
+        "features/acceptance.feature": (feature(topology, its_budget, findings), 0o644),
+        "adoption.md": (mask(telling(project)), 0o644), "adoption.json": (_data(project), 0o644),
+        "pytest.ini": (_PYTEST, 0o644), ".gitignore": (_GITIGNORE, 0o644)}
     return project
 
 
@@ -125,28 +149,37 @@ def _data(project: Project) -> str:
         return asdict(one) | {"lines": [_line(project.original, place) for place in one.places]}
     fates = {kind: [[place, text] for place, text in project.fates.all(kind)]
              for kind in ("kept", "translated", "stood in", "left out")}
-    return json.dumps({
+    return json.dumps(_masked({
         "topology": project.topology.name, "files": [one.name for one in project.original.files],
         "budget": project.budget.total, "budget_shown": project.budget.shown(),
         "findings": [told(one) for one in project.findings],
         "shows": {title: [told(one) for one in found] for title, found in shown_by(
             project.topology, project.budget, project.findings).items()},
-        "fates": fates, "questions": [list(one) for one in project.questions]}, indent=1) + "\n"
+        "fates": fates, "questions": [list(one) for one in project.questions]}), indent=1) + "\n"
+
+
+def _masked(data: Any) -> Any:
+    """``data`` with each string masked. Masking the JSON text instead could break its syntax."""
+    if isinstance(data, dict):
+        return {key: _masked(value) for key, value in data.items()}
+    if isinstance(data, (list, tuple)):
+        return [_masked(item) for item in data]
+    return mask(data) if isinstance(data, str) else data
 
 
 def _line(original: Original, place: str) -> str:
-    """The text of a line, without secrets."""
+    """The text of a line."""
     name, _, number = place.rpartition(":")
     for one in original.files:
         lines = one.source.text.splitlines()
         if one.name == name and number.isdigit() and 1 <= int(number) <= len(lines):
-            return without_secrets(lines[int(number) - 1].strip(), one.kind)
+            return lines[int(number) - 1].strip()
     return ""
 
 
 def _head(its_budget: Budget) -> str:
     return (f"# Made by `fenceline adopt`: what is promised of the cluster; adoption.md says where it is from.\n"
-            f"# failover_budget: {its_budget.shown()}\n")
+            f"# failover_budget: {one_line(its_budget.shown())}\n")
 
 
 def _name(original: Original) -> str:
@@ -164,6 +197,7 @@ def _name(original: Original) -> str:
 def _of_a_cib(original: Original, name: str, its_budget: Budget, fates: Fates, stood_in: frozenset[str],
               blamed: frozenset[str]) -> tuple[dict[str, Any], dict[str, tuple[str, int]],
                                                list[tuple[str, str, str]], Topology]:
+    check_names(original.cib.source, original.cib.original)
     check(original.cib)
     known = {one.id for one in original.cib.resources}
     if stood_in - known:
@@ -249,6 +283,7 @@ def _tickets_setup(original: Original, fates: Fates) -> list[str]:
 
 def _own_files(original: Original, fates: Fates, made: dict[str, tuple[str, int]]) -> None:
     """Files of the services: where their first lines say that they are, they are there on every member."""
+    texts = with_throwaway_keys({one.name: one.source.text for one in original.files if one.kind == SERVICE})
     for one in original.files:
         if one.kind in (SBD_DUMP, SBD_SETTINGS):
             fates.say(one.name, "translated", "said in fencing.sbd of the topology; the disks' headers are made so")
@@ -265,13 +300,15 @@ def _own_files(original: Original, fates: Fates, made: dict[str, tuple[str, int]
         elif where is None:
             fates.say(one.name, "left out", "nothing says where on a node it is: let its first line be a comment with "
                                             "its path")
-        elif not where.startswith(_MAY_GO) or ".." in where:
+        elif not where.startswith(_MAY_GO) or not is_guest_path(where) or where.endswith("/"):
             fates.say(one.name, "left out", f"{where}: no place for a service's file")
+        elif is_active(where):
+            fates.say(one.name, "left out", f"{where}: pytest or git would act on a file of this name on the host")
         elif f"adopted/files{where}" in made:
             fates.say(one.name, "stood in", f"a stand-in is in the place of {where}")
         else:
             mode = 0o755 if one.source.text.startswith("#!") else 0o644
-            made[f"adopted/files{where}"] = (one.source.text, mode)
+            made[f"adopted/files{where}"] = (texts[one.name], mode)
             fates.say(one.name, "kept", f"{where} on every member")
 
 

@@ -17,6 +17,7 @@ from fenceline.accept.layout import Layout
 from fenceline.accept.original import Original
 from fenceline.accept.outlets import Outlets
 from fenceline.accept.placing import bonds, domain, kept_down, together
+from fenceline.accept.project_paths import is_guest_path
 from fenceline.accept.standins import StandIn
 from fenceline.accept.volumes import NFS, NFS_HOST, STORAGE_HOST, Volumes, monitor
 from fenceline.core.errors import FencelineError
@@ -229,7 +230,7 @@ class Shape:
             yield {"kind": "resource", "agent": _agent(one), **monitor(one)}
             return
         mounts = [other.value("directory") for other in beside if other.type == "Filesystem"
-                  and other.value("directory") and beside.index(other) < beside.index(one)
+                  and is_guest_path(other.value("directory")) and beside.index(other) < beside.index(one)
                   and "ro" not in other.value("options").split(",")]
         port = self._ports.get(one.id, 0)
         stops = self._slow_stop(one)

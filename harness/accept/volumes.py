@@ -13,6 +13,7 @@ from fenceline.accept.cibview import Primitive
 from fenceline.accept.fate import Fates
 from fenceline.accept.mirrors import Mirrors
 from fenceline.accept.original import Original
+from fenceline.accept.project_paths import is_guest_path
 from fenceline.importers.mounts import nfs_options
 from fenceline.importers.names import identifier
 from fenceline.model.units import format_duration
@@ -58,7 +59,8 @@ class Volumes:
         none where it is not watched."""
         device, where, fstype = one.value("device"), one.value("directory"), one.value("fstype").lower()
         again = device in self._names and fstype not in CLUSTER_FILESYSTEMS
-        if not re.fullmatch(r"/[A-Za-z0-9/_.-]+", where) or where in self.mounts or again:
+        is_plain = is_guest_path(where) and re.fullmatch(r"[A-Za-z0-9/_.-]+", where)
+        if not is_plain or where in self.mounts or again:
             self.fates.say(one.place, "left out", f"{one.id}: {where or 'no directory'}: not watched; it is run")
             return
         part = {"kind": "filesystem", "mountpoint": where, "options": one.value("options") or "defaults",
@@ -97,7 +99,7 @@ class Volumes:
             return
         name = self._name(device, PurePosixPath(device).name or where)
         lun: dict[str, Any] = {"name": name, "filesystem": fstype if fstype in ("ext3", "ext4") else "ext4"}
-        files = dict(_pages(self._original, where))
+        files = dict(_pages(self._original, where, self.fates))
         if files:
             lun["files"] = files
         self.luns().append(lun)
@@ -128,7 +130,7 @@ class Volumes:
                                                      f"on the LUN {name} of {STORAGE_HOST}")
         self.parameters[one.id] = {"device": f"@device {where}@"}
         self.luns().append(lun)
-        self.pages[where] = dict(_pages(self._original, where))
+        self.pages[where] = dict(_pages(self._original, where, self.fates))
         self.fates.say(one.parameters.get("device", ("", one.place))[1], "stood in",
                        f"{device}: {fstype} on the LUN {name}")
         return name
@@ -148,15 +150,20 @@ def monitor(one: Primitive) -> dict[str, str]:
     return {"monitor": format_duration(min(told) if told else 0.0)}
 
 
-def _pages(original: Original, mountpoint: str) -> Iterator[tuple[str, str]]:
+def _pages(original: Original, mountpoint: str, fates: Fates) -> Iterator[tuple[str, str]]:
     """Files that a daemon's own configuration wants to find below ``mountpoint``: a page at its root, the folders of
     its logs."""
     for own in original.own:
-        for word, path in re.findall(r"^\s*(\w+)\s+[\"']?(/[\w./-]+)", own.source.text, re.MULTILINE):
+        for match in re.finditer(r"^[ \t]*(\w+)\s+[\"']?(/[\w./-]+)", own.source.text, re.MULTILINE):
+            word, path = match.groups()
             inside = PurePosixPath(path)
             if not inside.is_relative_to(mountpoint) or str(inside) == mountpoint:
                 continue
             relative = inside.relative_to(mountpoint)
+            if not is_guest_path(str(inside)) or str(relative)[0] in ".-":
+                fates.say(own.source.at(own.source.line_of(match.start())), "left out",
+                          f"{path}: no page is put there: use a plain path without '..'")
+                continue
             if word.lower() in ("documentroot", "root"):
                 yield f"{relative}/index.html", "adopted\n"
             elif relative.suffix and str(relative.parent) != ".":

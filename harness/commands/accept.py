@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 
 from fenceline.commands.cluster import say
+from fenceline.core.errors import FencelineError
 
 
 def adopt(args: argparse.Namespace) -> int:
@@ -15,25 +16,44 @@ def adopt(args: argparse.Namespace) -> int:
     Raises:
         FencelineError: the files are no whole cluster, or something is in the way; nothing was written then.
     """
-    from fenceline.accept.handed import hand_over
+    from fenceline.accept.handed import hand_over, not_read
     from fenceline.accept.project import make_project
     from fenceline.accept.tools import find_tools
+    from fenceline.core.masking import mask, masked_errors, one_line
+    from fenceline.importers.limits import bounded
 
-    project = make_project(hand_over(args.files), args.name, args.budget, frozenset(args.stand_in), find_tools())
-    folder = Path(args.into or project.topology.name)
+    tools = find_tools()
+    with masked_errors(), bounded(", ".join(args.files)):
+        files = hand_over(args.files)
+        project = make_project(files, args.name, args.budget, frozenset(args.stand_in), tools)
+    folder = Path(args.into) if args.into else _default_folder(project.topology.name)
     project.write(folder)
+    lines = not_read(file.source for file in files)
     for one in project.findings:
-        print(f"{one.place}: {'' if not one.remark else 'worth knowing: '}{one.text}")
-        print(f"    {one.rule}; {one.reference}; shown by: {one.shown_by}")
-    for place, words in project.refused:
-        print(f"{place}: {words}")
+        lines += [f"{one.place}: {'' if not one.remark else 'worth knowing: '}{one.text}",
+                  f"    {one.rule}; {one.reference}; shown by: {one.shown_by}"]
+    lines += [f"{place}: {words}" for place, words in project.refused]
     mistakes = sum(not one.remark for one in project.findings)
     stood_in, left_out = (len(project.fates.all(kind)) for kind in ("stood in", "left out"))
-    print(f"{mistakes or 'no'} finding{'s' * (mistakes != 1)}; {stood_in} stood in for, {left_out} left out, "
-          f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}")
-    print(f"failover budget: {project.budget.shown()}")
+    lines += [f"{mistakes or 'no'} finding{'s' * (mistakes != 1)}; {stood_in} stood in for, {left_out} left out, "
+              f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
+              f"failover budget: {project.budget.shown()}"]
+    print(mask("\n".join(map(one_line, lines))))
     say(f"next:\n  cd {folder}\n  fenceline accept          # the report; or: pytest features/")
     return 0
+
+
+def _default_folder(name: str) -> Path:
+    """Return the folder ``name`` here. The input chose that name, so it must not select a folder that has content.
+
+    Raises:
+        FencelineError: If something of that name exists, other than an empty folder.
+    """
+    folder = Path(name)
+    if folder.is_symlink() or folder.is_file() or (folder.is_dir() and any(folder.iterdir())):
+        raise FencelineError(f"something is in the way in {folder}; nothing was written. Name a folder of its own: "
+                             "--into DIR")
+    return folder
 
 
 def accept(args: argparse.Namespace) -> int:

@@ -8,6 +8,8 @@ from collections.abc import Sequence
 
 import yaml
 
+from fenceline.core.masking import masked_errors
+from fenceline.importers.limits import bounded
 from fenceline.importers.source import Source
 
 
@@ -20,14 +22,16 @@ def import_files(args: argparse.Namespace) -> int:
     from fenceline.accept.unpacked import sources_at
     from fenceline.importers.checked import topology_of
     from fenceline.importers.combine import import_sources
+    from fenceline.importers.secret_search import without_secrets
 
-    sources, lost = [one for path in args.files for one in sources_at(path)], []
-    if [one.name for one in sources] != args.files:
-        sources, lost = _unpacked(args.files)
-    found = import_sources(sources, args.name)
-    for name, why in lost:
-        found.note(name, f"{why}: nothing of it is read")
-    topology_of(found.raw, " and ".join(args.files), lambda text: found.note(args.files[0], text))
+    with masked_errors(), bounded(", ".join(args.files)):
+        sources, lost = without_secrets(sources_at(args.files)), []
+        if [one.name for one in sources] != args.files:
+            sources, lost = _unpacked(sources, args.files)
+        found = import_sources(sources, args.name)
+        for name, why in lost:
+            found.note(name, f"{why}: nothing of it is read")
+        topology_of(found.raw, " and ".join(args.files), lambda text: found.note(args.files[0], text))
     for note in found.notes:
         print(note, file=sys.stderr)
     print("# imported; what it does not say, or says otherwise than the original:")
@@ -35,15 +39,16 @@ def import_files(args: argparse.Namespace) -> int:
     return 0
 
 
-def _unpacked(paths: Sequence[str]) -> tuple[list[Source], list[tuple[str, str]]]:
+def _unpacked(sources: Sequence[Source], paths: Sequence[str]) -> tuple[list[Source], list[tuple[str, str]]]:
     """(the files of a cluster that are in folders and archives, of several nodes those of the first, [(another one, why
     it is not read)])."""
-    from fenceline.accept.handed import hand_over
+    from fenceline.accept.handed import NO_TEXT, of_unpacked
     from fenceline.accept.newest import newest
     from fenceline.importers.kinds import IMPORTERS
 
-    files, same_elsewhere = newest(hand_over(paths))
-    lost = [(one.name, "no cluster's own file") for one in files if one.kind not in IMPORTERS]
+    files, same_elsewhere = newest(of_unpacked(sources, paths))
+    lost = [(one.name, one.source.why if one.kind == NO_TEXT else "no cluster's own file") for one in files
+            if one.kind not in IMPORTERS]
     found: dict[str, list[Source]] = {}
     for one in files:
         if one.kind not in IMPORTERS:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
 from fenceline.core.errors import FencelineError
+from fenceline.importers.limits import MAX_DEPTH, InputLimitError
 from fenceline.importers.source import Source
 
 _TOKEN = re.compile(r'"(?P<quoted>[^"\n]*)"|(?P<mark>[{};])|(?P<word>(?:\$\{\w+\}|[^\s{};"])+)|(?P<bad>")')
@@ -85,6 +86,9 @@ def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
                 else:  # on a line of its own
                     stack[-1].body[-1].body = []
                 stack.append(stack[-1].body[-1])
+                if len(stack) > MAX_DEPTH:
+                    raise InputLimitError(f"{source.at(number)}: blocks are nested more than {MAX_DEPTH} deep: check "
+                                          "the braces")
             elif token == "}":
                 if words:
                     if not by_line:

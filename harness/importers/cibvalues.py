@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
+from fenceline.core.masking import is_secret
 from fenceline.importers.draft import Draft
+from fenceline.importers.limits import Allowance
 from fenceline.importers.source import Source
 from fenceline.importers.xmltree import Element
 from fenceline.model.units import format_duration
 
 INFINITY = 1_000_000
+_MAX_ELEMENTS = 300_000
 #: {name: (value, place)}
 Settings = dict[str, tuple[str, str]]
 _UNITS = {"ms": 0.001, "msec": 0.001, "us": 1e-6, "usec": 1e-6, "s": 1, "sec": 1, "": 1, "m": 60, "min": 60, "h": 3600,
@@ -27,14 +30,24 @@ BOOLEANS = (*TRUE, *FALSE)
 
 def resolve(draft: Draft, source: Source, configuration: Element) -> None:
     """Puts what is referred to by ``id-ref``, and what resource templates, groups and clones give, where it has its
-    effect."""
+    effect.
+
+    Raises:
+        InputLimitError: If the references multiply, as XML entities can.
+    """
+    allowance = Allowance(_MAX_ELEMENTS, f"references expand to more than {_MAX_ELEMENTS:,} elements: write them out")
+
+    def walk(element: Element) -> Iterator[Element]:
+        for inner in element.walk():
+            allowance.spend(1, source.at(inner.line))
+            yield inner
     everything = list(configuration.walk())
     named = {(one.tag, one.get("id")): one for one in everything if one.get("id") and not one.get("id-ref")}
     for one in everything:
         if not one.get("id-ref"):
             continue
         target = named.get((one.tag, one.get("id-ref")))
-        if target is None or any(inner is one for inner in target.walk()):
+        if target is None or any(inner is one for inner in walk(target)):
             draft.note(source.at(one.line), f"<{one.tag}> id-ref={one.get('id-ref')}: there is none")
         else:
             one.attributes = {**target.attributes, **one.attributes}
@@ -49,9 +62,11 @@ def resolve(draft: Draft, source: Source, configuration: Element) -> None:
                 for block in template.children]
     for outer in reversed([one for one in everything if one.tag in ("group", "clone", "master")]):  # the inner first
         for told in outer.all("instance_attributes"):
-            for one in (one for one in outer.walk() if one.tag == "primitive"):
+            for one in (one for one in walk(outer) if one.tag == "primitive"):
                 # parameters that it has itself count before those that it has from there
                 one.children.append(Element(told.tag, {"score": "-INFINITY"}, told.line, told.children))
+    for _ in walk(configuration):  # every later reader walks the expanded tree
+        pass
 
 
 def _looks_at(op: Element) -> tuple[str, str]:
@@ -70,7 +85,7 @@ def settings(draft: Draft, source: Source, element: Element, tag: str) -> Settin
         for pair in block.all("nvpair"):
             name, place = pair.get("name"), source.at(pair.line)
             if rule is not None:
-                draft.note(place, f"{name}={'...' if is_secret(name) else pair.get('value')}: by a rule: not expressed")
+                draft.note(place, f"{shown(name, pair.get('value'))}: by a rule: not expressed")
             elif name:
                 found.setdefault(name, (pair.get("value"), place))
     return found
@@ -82,11 +97,6 @@ def points(text: str) -> int:
     if word.lstrip("-") in ("INF", "INFINITY"):
         return -INFINITY if word.startswith("-") else INFINITY
     return max(-INFINITY, min(INFINITY, int(word))) if re.fullmatch(r"-?\d{1,9}", word) else 0
-
-
-def is_secret(name: str) -> bool:
-    """Whether the parameter ``name`` has a value that is never printed."""
-    return any(word in name.lower() for word in ("passw", "secret", "community", "token", "identity", "pwd"))
 
 
 def shown(name: str, value: str) -> str:

@@ -13,10 +13,10 @@ from textwrap import shorten
 from typing import TYPE_CHECKING, Any
 
 from fenceline.core.errors import FencelineError
+from fenceline.core.masking import mask, one_line
 from fenceline.importers import nfs
 from fenceline.importers.draftparts import ELSEWHERE, SHARED, Parts
 from fenceline.importers.names import filled, identifier, is_address
-from fenceline.importers.scrub import scrubbed
 from fenceline.model.addressing import CLIENT_NAME, longest_prefix
 from fenceline.model.units import format_duration, parse_duration
 
@@ -50,9 +50,9 @@ class Draft(Parts):
 
     def note(self, place: str, text: str) -> None:
         """Says something about ``place`` (a file's name, or ``name:line``), once."""
-        name, _, line = place.rpartition(":")
-        text = scrubbed(text)
-        self._notes[(name, int(line), text) if name and line.isdigit() else (place, 0, text)] = None
+        name, _, line = one_line(place).rpartition(":")
+        text = one_line(mask(text))
+        self._notes[(name, int(line), text) if name and line.isdigit() else (one_line(place), 0, text)] = None
 
     @property
     def notes(self) -> list[str]:

@@ -11,7 +11,8 @@ from difflib import get_close_matches
 from pathlib import PurePosixPath
 
 from fenceline.core.errors import FencelineError
-from fenceline.importers.source import Source, Spliced, included
+from fenceline.importers.limits import MAX_FILE_BYTES, MIB, Allowance
+from fenceline.importers.source import Source, included, spliced
 
 _CONDITION = re.compile(r"^(\s*)@(\^?)([A-Za-z][\w.-]*)\s(.*)$")
 _DEFINED = re.compile(r"^\s*\$([A-Za-z_]\w*)=(.*)$")
@@ -24,8 +25,8 @@ INCLUDES = ("include", "includer", "includem", "includew", "includeb", "includea
 def with_included(sources: Sequence[Source]) -> list[Source]:
     """``sources``, each with those of the others that it includes in the place of the line that says so. What is
     included is no file of its own."""
-    inside = {part.name: {one.name for one in sources if part in _parts(one, sources)} for part in sources}
-    return [_spliced(one, sources, ()) for one in sources if not inside[one.name]]
+    inside = {part.name for one in sources for part in _parts(one, sources)}
+    return [spliced(one, _lines(one, sources, (one.name,))) for one in sources if one.name not in inside]
 
 
 def _parts(source: Source, sources: Sequence[Source]) -> list[Source]:
@@ -39,13 +40,6 @@ def _meant(pattern: str, by: Source, sources: Sequence[Source]) -> list[Source]:
     is_sure = "*" not in pattern or any(PurePosixPath(one.name).match("/".join(PurePosixPath(pattern).parts[-2:]))
                                         for one in found)
     return found if is_sure else [one for one in found if "vrrp_instance" not in one.text]
-
-
-def _spliced(source: Source, sources: Sequence[Source], above: tuple[str, ...]) -> Source:
-    found = list(_lines(source, sources, (*above, source.name)))
-    if len(found) == len(source.text.splitlines()):
-        return source
-    return Spliced(source.name, "".join(f"{text}\n" for text, _ in found), tuple(place for _, place in found))
 
 
 def _lines(source: Source, sources: Sequence[Source], above: tuple[str, ...]) -> Iterator[tuple[str, str]]:
@@ -77,7 +71,7 @@ def directors_of(source: Source, is_alone: bool = False) -> list[tuple[str, Sour
     where they are. ``is_alone``: no other file says what the other directors have.
 
     Raises:
-        FencelineError: a parameter has several lines.
+        FencelineError: a parameter has several lines, refers to itself, or expands beyond ``MAX_FILE_BYTES``.
     """
     lines = source.text.splitlines()
     ids = list(dict.fromkeys(match[3] for line in lines if (match := _CONDITION.match(line))))
@@ -87,14 +81,17 @@ def directors_of(source: Source, is_alone: bool = False) -> list[tuple[str, Sour
         return [("", source)]
     if len(ids) == 1 and is_alone:  # what is for one of them, or for all but one, tells of another
         ids = ["", *ids]
-    return [(name, replace(source, text=_as_read(source, name))) for name in ids or [""]]
+    size = Allowance(MAX_FILE_BYTES, f"parameters and conditional lines expand to more than {MAX_FILE_BYTES // MIB} "
+                                     "MiB: write out the file of each director")
+    return [(name, replace(source, text=_as_read(source, name, size))) for name in ids or [""]]
 
 
-def _as_read(source: Source, own: str) -> str:
+def _as_read(source: Source, own: str, size: Allowance) -> str:
     told: dict[str, str] = {}
     found = []
     for number, line in enumerate(source.text.splitlines(), 1):
-        text = _filled(line, told)
+        size.spend(len(line) + 1, source.at(number))
+        text = _filled(line, told, size, source.at(number))
         if match := _CONDITION.match(text):
             text = match[1] + match[4] if (match[3] == own) != bool(match[2]) else ""
         if match := _DEFINED.match(text):
@@ -106,12 +103,15 @@ def _as_read(source: Source, own: str) -> str:
     return "\n".join(found) + "\n"
 
 
-def _filled(line: str, told: dict[str, str]) -> str:
+def _filled(line: str, told: dict[str, str], size: Allowance, location: str) -> str:
     """``line`` with the parameters' values; one that is not defined stays as it is."""
     def value(match: re.Match[str]) -> str:
-        return told.get(match[1] or match[2], match[0])
+        text = told.get(match[1] or match[2], match[0])
+        size.spend(len(text), location)
+        return text
     for _ in range(_MOST_ROUNDS):
         if (done := re.sub(r"\$\{(\w+)\}|\$(\w+)(?=\s|$)", value, line)) == line:
-            break
+            return line
         line = done
-    return line
+    raise FencelineError(f"{location}: parameters refer to themselves, or to others more than {_MOST_ROUNDS} deep: "
+                         "write out what they stand for")

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from fenceline.core.masking import is_secret
 from fenceline.importers import pcscluster, pcsconstraints, pcsremoval, pcsresources
 from fenceline.importers.blocks import Directive
 from fenceline.importers.cib import BESIDE, corosync_of, import_cib
@@ -17,7 +18,6 @@ from fenceline.importers.cibbuild import (
     add,
     line_of,
 )
-from fenceline.importers.cibvalues import is_secret
 from fenceline.importers.draft import Draft
 from fenceline.importers.kinds import FileKind, Files, file_kind
 from fenceline.importers.othertools import say_other_tools

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from fenceline.core.errors import FencelineError
 from fenceline.importers.cibbuild import Word, line_of
+from fenceline.importers.limits import MIB, Allowance, cpu_limit
 from fenceline.importers.sessions import NUMBERED, without_answers
 from fenceline.importers.shellcontrol import Left, Reader
 from fenceline.importers.shellprints import filtered, handed_on, of_xargs, printed
@@ -22,7 +23,8 @@ from fenceline.importers.source import Source
 if TYPE_CHECKING:
     from tree_sitter import Node, Parser
 
-_MOST_COMMANDS, _DEEPEST = 20_000, 40
+_MAX_STATEMENTS, _MAX_CHARACTERS, _MAX_CPU_S, _DEEPEST = 50_000, 32 * MIB, 10.0, 40
+_REMEDY = "write out its commands, or leave it out"
 _PRINTS = ("echo", "printf")
 #: What only leads to another command.
 _LEADS = ("sudo", "command", "exec", "time", "env", "nohup", "eval", "builtin")
@@ -62,6 +64,7 @@ def read_shell(source: Source, reader: Reader) -> None:
 
     Raises:
         FencelineError: a quotation mark or a block is not closed; with the line.
+        InputLimitError: its loops, functions, variables or patterns take too much work to follow.
     """
     text = without_answers(source.text.replace("\r", ""))
     text = _OTHERWISE.sub(lambda match: masked(match[0]), text)
@@ -81,17 +84,38 @@ def read_shell(source: Source, reader: Reader) -> None:
                 what = f"there is no `{one.type}`"
             where = one.parent if one.is_missing and one.parent else one
             raise FencelineError(f"{source.at(where.start_point[0] + 1)}: {what}: the script is not whole")
-    _Shell(text, reader).run_all(root)
+    with cpu_limit(_MAX_CPU_S, f"{source.name}: following the script takes more than {_MAX_CPU_S:g} s: {_REMEDY}"):
+        _Shell(text, reader, _Effort(source)).run_all(root)
+
+
+class _Effort:
+    """What a script, with all of its subshells, may still take."""
+
+    def __init__(self, source: Source) -> None:
+        self._source, self._line = source, 1
+        self._statements = Allowance(_MAX_STATEMENTS, f"the script runs more than {_MAX_STATEMENTS:,} statements: "
+                                                      f"{_REMEDY}")
+        self._characters = Allowance(_MAX_CHARACTERS, f"the script expands to more than {_MAX_CHARACTERS // MIB} MiB: "
+                                                      f"{_REMEDY}")
+
+    def begin(self, statement: Node) -> None:
+        """Count ``statement``."""
+        self._line = statement.start_point[0] + 1
+        self._statements.spend(1, self._source.at(self._line))
+
+    def spend(self, characters: int) -> None:
+        """Count ``characters`` that the current statement made."""
+        self._characters.spend(characters, self._source.at(self._line))
 
 
 class _Shell(Streams):
-    def __init__(self, text: bytes, reader: Reader) -> None:
-        self._text, self._reader = text, reader
+    def __init__(self, text: bytes, reader: Reader, effort: _Effort) -> None:
+        self._text, self._reader, self._effort = text, reader, effort
         self._asked: set[tuple[int, str]] = set()
-        self._values = Values(self._substitute)
+        self._values = Values(self._substitute, effort.spend)
         self._words = Words(text, self._values, self._substitute)
         self._functions: dict[str, Node] = {}
-        self._count = self._depth = 0
+        self._depth = 0
         self._input: list[tuple[int, str]] = []
         #: What a function prints whose output is a value.
         self._output: list[str] | None = None
@@ -122,6 +146,7 @@ class _Shell(Streams):
                 self._unread(one, "it calls itself")
 
     def _any(self, node: Node) -> Status:
+        self._effort.begin(node)
         return self._run.get(node.type, self._unread)(node)
 
     def _block(self, node: Node) -> Status:
@@ -214,9 +239,6 @@ class _Shell(Streams):
         return Status.YES
 
     def _command(self, node: Node, text: Sequence[tuple[int, str]] = ()) -> Status:
-        self._count += 1
-        if self._count > _MOST_COMMANDS:
-            raise Left("exit")
         words: list[str] = []
         name = next((one for one in node.named_children if one.type == "command_name"), node)
         for one in node.named_children:
@@ -335,9 +357,10 @@ class _Shell(Streams):
         and what filters make of it."""
         line = self._text[:self._text.find(command.encode())].count(b"\n")
         whole = b"\n" * line + command.encode()
+        self._effort.spend(len(whole))
         root = _parser().parse(whole).root_node
         body = root.named_children
-        shell = _Shell(whole, self._reader)
+        shell = _Shell(whole, self._reader, self._effort)
         shell._values.told, shell._values.words = self._values.told, self._values.words
         asked = (line, self._values.fill(command))
         tells = any(re.match(rf"(?:\w+ )?{name}\s+\w", command) for name in self._reader.commands)

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from tree_sitter import Node
 
 _MOST_ROUNDS = 512
+_ENDLESS = f"its loop is followed for only {_MOST_ROUNDS} rounds"
 #: What asks a machine who it is.
 _OWN_NAME = re.compile(r"hostname|HOSTNAME|uname -n|\bHOST\b")
 #: A question whose answer is yes: `[[ $REPLY =~ ^[Yy]$ ]]`, `[ "$answer" = "yes" ]`.
@@ -135,7 +136,7 @@ class Control:
                 return Status.YES
             if self._loops(body):
                 return Status.YES
-        return Status.YES
+        return self._unread(body, _ENDLESS)
 
     def _loops(self, body: Node) -> bool:
         """One round; whether it was the last."""
@@ -160,16 +161,16 @@ class Control:
             if status is Status.OPEN:
                 return self._unread(body)
             if status is Status.NO or self._loops(body):
-                break
+                return Status.YES
             self._values.number(head[3] or "0")
-        return Status.YES
+        return self._unread(body, _ENDLESS)
 
     def _for(self, node: Node) -> Status:
         name, *values, body = node.named_children
         words = [word for one in values for word in self._words.of(one)] if values else self._values.all("@")
         if not all(map(is_known, words)):
             return self._unread(body, "what it is repeated for is not known")
-        for word in words[:_MOST_ROUNDS]:
+        for word in words:
             self._values.told[self._words.said(name)] = word
             if self._loops(body):
                 break

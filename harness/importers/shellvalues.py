@@ -57,8 +57,10 @@ class Status(Enum):
 class Values:
     """``told`` are the variables, ``words`` the arguments: None where nobody knows them."""
 
-    def __init__(self, substitute: Callable[[str], str]) -> None:
-        """``substitute`` says what a command within ``$()`` prints."""
+    def __init__(self, substitute: Callable[[str], str], spend: Callable[[int], None]) -> None:
+        """``substitute`` says what a command within ``$()`` prints. ``spend`` is called with the number of characters
+        that an expansion makes, and raises when the script has made too many."""
+        self.spend = spend
         self.told: dict[str, Value] = {}
         self.words: list[str] | None = None
         #: Variables that are the script's arguments, by a name.
@@ -92,6 +94,7 @@ class Values:
             return [unknown(expression[:30])]
         mark, name, index, rest = match.groups()
         found = self._value(name, index)
+        self.spend(sum(map(len, found)) + len(found))
         if (index in ("@", "*") or name in "@*") and (part := re.fullmatch(r":\s*(-?\d+)(?::(\d+))?", rest)):
             # the first argument is 1
             first = int(part[1]) if part[1].startswith("-") else max(0, int(part[1]) - (name in "@*"))
@@ -173,6 +176,7 @@ class Values:
             if not match[2] and where not in ("#", "%"):
                 return text
             shape = self._compiled(match[2], "^" if where == "#" else "", "$" if where == "%" else "")
+            self.spend(len(other) * (len(shape.findall(text)) if where == "/" else 1))
             return shape.sub(lambda _: other, text, 0 if where == "/" else 1)
         if match := re.match(r":\s*(-?\d+)(?::\s*(-?\d+))?$", how):
             return text[int(match[1]):][:int(match[2]) if match[2] else None]

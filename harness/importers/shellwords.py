@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from tree_sitter import Node
 
 _BRACES = re.compile(r"\{([^{}\s]*,[^{}\s]*|(-?\d+)\.\.(-?\d+)(?:\.\.-?(\d+))?|([a-z])\.\.([a-z]))\}")
-_MOST = 512  # of words that braces make
+#: What a word costs beyond its characters: about the bytes of its object.
+_WORD_COST = 64
 
 
 class Words:
@@ -50,7 +51,8 @@ class Words:
                 begun = False
         raw = self.said(node)
         if splits and "{" in raw and raw[:1] not in ("'", '"', "$"):
-            fields = [Word(one, line) for word in fields for one in _braces(word)]
+            fields = [Word(one, line) for word in fields for one in _braces(word, self._values.spend)]
+        self._values.spend(sum(map(len, fields)) + _WORD_COST * len(fields))
         return fields
 
     def _pieces(self, node: Node) -> Iterator[tuple[list[str], bool]]:
@@ -77,8 +79,9 @@ class Words:
             yield [re.sub(r"\\(.)", r"\1", text, flags=re.DOTALL)], True
 
 
-def _braces(word: str) -> list[str]:
+def _braces(word: str, spend: Callable[[int], None]) -> list[str]:
     """``node{1..3}`` and ``{a,b}`` as the words that they are short for."""
+    spend(len(word) + _WORD_COST)
     match = _BRACES.search(word)
     if match is None:
         return [word]
@@ -87,9 +90,9 @@ def _braces(word: str) -> list[str]:
         way = 1 if first <= last else -1
         # a 0 in front: all are as long as the longest
         width = max(map(len, match.group(2, 3))) if re.match(r"-?0\d|.*\.-?0\d", match[1]) else 0
-        parts = [f"{number:0{width}}" for number in range(first, last + way, way * int(match[4] or 1) or way)][:_MOST]
+        parts = (f"{number:0{width}}" for number in range(first, last + way, way * int(match[4] or 1) or way))
     elif match[5]:
         parts = [chr(number) for number in range(ord(match[5]), ord(match[6]) + 1)]
     else:
         parts = match[1].split(",")
-    return [one for part in parts for one in _braces(f"{word[:match.start()]}{part}{word[match.end():]}")]
+    return [one for part in parts for one in _braces(f"{word[:match.start()]}{part}{word[match.end():]}", spend)]

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
 from fenceline.core.errors import FencelineError
+from fenceline.importers.limits import MAX_FILE_BYTES, MAX_LINES, MIB, Allowance, InputLimitError
 
 _TEMPLATES = (".j2", ".jinja", ".jinja2", ".erb", ".epp", ".tmpl", ".tpl")
 _ENCODING = re.compile(rb"""\s*<\?xml[^>]*?encoding\s*=\s*["']([A-Za-z0-9._-]+)["']""")
@@ -90,6 +91,26 @@ def joined(sources: Sequence[Source]) -> Source:
     return Joined(", ".join(one.name for one in sources), text, tuple(sources))
 
 
+def spliced(source: Source, lines: Iterable[tuple[str, str]]) -> Source:
+    """Return ``source`` with its includes expanded to ``lines``, which are (text, location).
+
+    Raises:
+        InputLimitError: If the includes multiply beyond ``MAX_LINES`` or ``MAX_FILE_BYTES``.
+    """
+    excess = (f"its includes expand to more than {MAX_LINES:,} lines or {MAX_FILE_BYTES // MIB} MiB: include each file "
+              "only once")
+    line_count, size = Allowance(source.text.count("\n") + MAX_LINES, excess), Allowance(MAX_FILE_BYTES, excess)
+    texts, places = [], []
+    for text, place in lines:
+        line_count.spend(1, source.name)
+        size.spend(len(text), source.name)
+        texts.append(f"{text}\n")
+        places.append(place)
+    if len(texts) == len(source.text.splitlines()):
+        return source
+    return Spliced(source.name, "".join(texts), tuple(places))
+
+
 def included(pattern: str, by: Source, sources: Sequence[Source]) -> list[Source]:
     """Those of ``sources`` that ``by`` includes as ``pattern`` (``/etc/x.d/*.conf``): by as much of the path as is
     known of them, its own neighbours first."""
@@ -110,7 +131,8 @@ def read_source(path: str) -> Source:
     """
     _check_name(path)
     try:
-        raw = Path(path).read_bytes()
+        with Path(path).open("rb") as file:
+            raw = file.read(MAX_FILE_BYTES + 1)
     except OSError as error:
         raise FencelineError(f"{path}: {error.strerror}") from error
     return source_of(path, raw)
@@ -120,9 +142,12 @@ def source_of(path: str, raw: bytes) -> Source:
     """What ``raw``, from ``path``, says; see ``read_source``.
 
     Raises:
-        FencelineError: it is a template, or no text.
+        FencelineError: it is a template, no text, or longer than ``MAX_FILE_BYTES``.
     """
     _check_name(path)
+    if len(raw) > MAX_FILE_BYTES:
+        raise InputLimitError(f"{path} is larger than {MAX_FILE_BYTES // MIB} MiB, the limit for a configuration file: "
+                              "leave it out, or give only the configuration in it")
     declared = _ENCODING.match(raw)
     wide = "utf-16" if raw[:2] in WIDE else "utf-8-sig"  # what PowerShell's > writes
     try:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from pathlib import PurePosixPath
 
-from fenceline.importers.source import Source, Spliced
+from fenceline.importers.source import Source, spliced
 
 _READS = re.compile(r"^(?:[^#]*[;&|]|\s*(?:if|then|do)\s)?\s*(?:\.|source)\s+(\S.*)$")
 
@@ -15,15 +15,8 @@ def with_sourced(scripts: Sequence[Source], others: Sequence[Source]) -> tuple[l
     """(``scripts`` with what they read of each other and of ``others`` in the place of the line that does, {the name of
     what is read so: who reads it})."""
     by: dict[str, str] = {}
-    found = [_spliced(one, [*scripts, *others], by) for one in scripts]
+    found = [spliced(one, _lines(one, [*scripts, *others], by, (one.name,))) for one in scripts]
     return [one for one in found if one.name not in by], by
-
-
-def _spliced(script: Source, sources: Sequence[Source], by: dict[str, str]) -> Source:
-    lines = list(_lines(script, sources, by, (script.name,)))
-    if len(lines) == len(script.text.splitlines()):
-        return script
-    return Spliced(script.name, "".join(f"{text}\n" for text, _ in lines), tuple(place for _, place in lines))
 
 
 def _lines(script: Source, sources: Sequence[Source], by: dict[str, str],

@@ -9,6 +9,7 @@ from pathlib import PurePosixPath
 
 from fenceline.core.errors import FencelineError
 from fenceline.importers.kinds import is_its_own, is_page, is_script, kind_of
+from fenceline.importers.limits import InputLimitError
 from fenceline.importers.shell import read_shell, without_unknown
 from fenceline.importers.shellvalues import UNKNOWN, Status
 from fenceline.importers.source import Shown, Source, Spliced
@@ -58,6 +59,10 @@ def written_by(script: Source) -> Iterator[tuple[str, Source]]:
     writer = _Writer()
     try:
         read_shell(script, writer)
+    except InputLimitError:
+        if "<<" in script.text:  # it may write a file of the cluster, which must not be missing unnoticed
+            raise
+        return
     except FencelineError:
         return  # who reads its commands says so
     for path, lines in writer.files.items():

@@ -8,8 +8,7 @@ from typing import Protocol
 from xml.parsers import expat
 
 from fenceline.core.errors import FencelineError
-
-_DEEPEST = 100
+from fenceline.importers.limits import MAX_DEPTH
 
 
 class Text(Protocol):
@@ -66,8 +65,8 @@ def parse_xml(source: Text) -> Element:
 
     def start(tag: str, attributes: dict[str, str]) -> None:
         element = Element(tag, attributes, parser.CurrentLineNumber + above)
-        if len(open_elements) > _DEEPEST:
-            raise FencelineError(f"{source.at(element.line)}: <{tag}> is in {_DEEPEST} others: no configuration is so "
+        if len(open_elements) > MAX_DEPTH:
+            raise FencelineError(f"{source.at(element.line)}: <{tag}> is in {MAX_DEPTH} others: no configuration is so "
                                  "deep")
         (open_elements[-1].children if open_elements else root).append(element)
         open_elements.append(element)

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.accept.fate import secrets
 from fenceline.accept.handed import of_sources
 from fenceline.accept.ownwords import verified
 from fenceline.accept.project import make_project
 from fenceline.core.errors import FencelineError
+from fenceline.core.masking import Secrets
 from fenceline.importers.source import Source, read_source
 from tests.accept.clusters import CASES
 from tests.accept.test_tools import TOOLS, in_image
@@ -73,7 +73,8 @@ def test_every_line_can_be_looked_up_and_no_password_is_in_what_is_made(folder):
     page = made.files["adoption.md"][0]
     assert all(f"### {one.name}" in page for one in made.original.files)
     assert all(text in page for _, text in made.fates.all("left out") if "..." not in text)
-    hidden = secrets(made.original)
+    originals = [(path, text) for path, (text, _) in made.files.items() if path.startswith("config/")]
+    hidden = {value for value in Secrets(originals).values if len(value) > 7}
     assert {(path, word) for path, (text, _) in made.files.items() if not path.startswith("config/")
             for word in hidden if word in text} == set()
 

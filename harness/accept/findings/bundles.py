@@ -9,7 +9,10 @@ from fenceline.accept.cibview import Primitive
 from fenceline.accept.finding import BY_LOSS, Finding, at, cib_rule
 from fenceline.accept.findings.addresses import floating, own_addresses
 from fenceline.accept.original import Original
+from fenceline.importers.limits import InputLimitError
 from fenceline.importers.xmltree import Element
+
+_MAX_REPLICAS = 4096
 
 
 def _bundles(original: Original) -> Iterator[tuple[Element, Element | None, int]]:
@@ -33,6 +36,8 @@ def network(original: Original, _budget: float) -> Iterator[Finding]:
         if not first and any(one.all("primitive")) and not (told is not None and told.get("control-port")):
             yield at(place, text=f"{name} has a resource inside, and neither ip-range-start nor control-port: "
                                  "Pacemaker can't reach it, and refuses the bundle")
+        if count > _MAX_REPLICAS:
+            raise InputLimitError(f"{place}: {name} has {count} replicas: reduce them to at most {_MAX_REPLICAS}")
         try:
             addresses = [str(ipaddress.ip_address(first) + number) for number in range(count)] if first else []
         except ValueError:

@@ -1,0 +1,352 @@
+"""The one place that finds and masks secrets in other people's configuration (docs/adopt.md, "Secrets").
+
+``Secrets`` replaces each secret with a substitute before the files are parsed. No parser, cluster tool, cache or guest
+then has the real value, so none can quote it. ``mask`` is the last step of all text that a person reads.
+"""
+
+from __future__ import annotations
+
+import html
+import itertools
+import re
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from pathlib import PurePosixPath
+
+from fenceline.core.errors import FencelineError
+
+#: (start, end) of a secret in a text.
+Span = tuple[int, int]
+
+# Names. They cover the metadata of fence-agents and resource-agents, and the usual services' own files.
+
+_SECRET_NAME = re.compile(
+    r"passw|passphrase|passcode|secret|credential|community|pwd|"
+    r"(pass|pw|psk|token|creds?|[a-z_]key|[a-z_]auth|_kg|_cookie|_pin|_otp|_salt|webhook(_url)?)(_?\d+)?$")
+#: These also name modes and numbers (``auth=md5``, ``key=1``), so the value decides.
+_AMBIGUOUS_NAME = re.compile(r"key|auth|kg|pin|otp|salt|bearer|identity|authorization|.*key_id")
+_HARMLESS_NAME = re.compile(
+    r"(file|script|path|dir|method|type|prot|timeout|encryption|program|command|cmd|backend|length|check|chat|sync|"
+    r"server|name|enable|empty|authentication|bypass|secauth|apiauth)$|^(old)?pwd_?dir|^chpasswd$|"
+    r"(proxy|cgi|wsgi|grpc|memcached)_?pass$|(transition|operation|pub|public|cache|hash|sort|reservation|ssl)_?key$")
+_SECRET_FILE_NAME = re.compile(
+    r"(?i)(pass(w(or)?d)?|pwd?|secret|key|token|identity|credentials?)[_-]?(file|script|path)$|ssl_?key$")
+
+# Values.
+
+_SWITCH = re.compile(r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@")
+_PATH = re.compile(r"(/(etc|usr|var|srv|opt|root|home|run|dev|mnt|tmp|s?bin)|~|\.\.?)/[\w./@+-]*")
+_ADDRESS = re.compile(r"\d+(\.\d+){3}([:/]\d+)?")
+#: Such a value may also be a keyword, so it is replaced only where it stands as a secret, and in comments.
+_ORDINARY = re.compile(r".{0,5}|[A-Za-z][a-z]{0,6}|[A-Z]{0,7}|\d{0,7}|(?i:password|pacemaker|corosync|heartbeat|"
+                       r"hacluster|postgres(ql)?|keepalived|filesystem|resource|primitive|location|property|interval|"
+                       r"username|database|replication|localhost|infinity|promoted|mandatory|power_cycle)")
+_PROSE = re.compile(r"[A-Za-z][a-z]*([-'][a-z]+)*[.,:;)]*|[A-Z]+|.{0,5}|[\d.]+[a-z]*")
+_VARIABLE = re.compile(r"\$\{?([A-Za-z_]\w*|[\d@*])(?:\[[^\]]*\])?(?::?[-=]([^}]*)|:?\?[^}]*)?\}?")
+_TEMPLATE = re.compile(r"\{\{|\{%|<%")
+#: Where a configuration names its nodes, resources and agents: these names are public, whatever else they are.
+_IDENTIFIER = re.compile(
+    r"""(?:\b(?:id|uname|type)=["']|\b(?:primitive|group|create|cluster_name:|name:)[ \t]+|"""
+    r"\b(?:systemd|lsb|service|stonith|ocf:\w+):)([\w.@-]+)|^[ \t]*node[ \t]+([^\n=#{]+)$", re.MULTILINE)
+
+# Syntax.
+
+_QUOTED = (r'"(?P<double>(?:\\.|[^"\\\n])*\\?)"' r"|'(?P<single>[^'\n]*)'|"
+           r'&quot;(?P<entity>[^\n]*?)&quot;|\\"(?P<escaped>[^\n]*?)\\"')
+_EXPANSION = r"\$\{[^}\n]*\}|\$\([^)\n]*\)|"
+#: Punctuation belongs to a bare value unless it ends it, or begins the next option of a list.
+_BARE = r"""[^\s"'`<>|,;&)}\\]|\\\S|["'`<>|)}]+(?=\w)|[,;&](?![\w-]+=|quot;|[\s"']|$)"""
+_VALUE = re.compile(rf"{_QUOTED}|(?P<bare>(?:{_EXPANSION}{_BARE})+)")
+_SHELL_VALUE = re.compile(rf"""{_QUOTED}|(?P<bare>(?:{_EXPANSION}\\\S|[^\s"'`<>|,;&()\\]|,(?![\w-]+=))+)""")
+_IS_SHELL = re.compile(r"\A#!|^[ \t]*(sudo )?(pcs|crm) ", re.MULTILINE)
+_NAME = r"(?P<name>[A-Za-z_][\w.-]{0,80})"
+_ASSIGNMENT = re.compile(rf"""(?<![\w.]){_NAME}(?:["'\]]*[ \t]+=>?[ \t]*|["'\]]*=>?|["']:[ \t]*)(?!=)""")
+_DIRECTIVE = re.compile(rf"^[ \t]*(?:[#!;-][ \t]*)?{_NAME}(?P<sign>[ \t]*[=:][ \t]*|[ \t]+)", re.MULTILINE)
+_LINE_REST = re.compile(r"""(?!["'])(?P<bare>[^\s=](?:[^\n=]*?[^\s=;\\])??)[ \t]*(?:;|[ \t]#.*)?\r?$""", re.MULTILINE)
+_LINE_END = re.compile(r"""["']?[ \t]*(?:[;}#!]|\r?$)""", re.MULTILINE)
+_OPTION = re.compile(rf"(?<![\w-])(?:--?|(?:set|setenv|SetEnv)[ \t]+(?=\w)){_NAME}(?:[ \t]|\\\n)+(?!-)")
+_ATTRIBUTE_UPDATE = re.compile(rf"(?<![\w.-]){_NAME}[ \t]+(?:-v|--parameter-value|--update)[ \t=]+")
+_IN_SENTENCE = re.compile(rf"(?<![\w./-]){_NAME}(?=(?P<sign>:?[ \t]+(?:(?:is|was):?[ \t]+)?))")
+_COMMENT = re.compile(r"(?:^|(?<=\s))#(?![!\w]).*|^[ \t]*[#!;](?!!|uname).*|<!--[^<]*", re.MULTILINE)
+_TAG = re.compile(r"""<[\w:-]+\s(?:[^<>"']|"[^"<]*"|'[^'<]*')*>""")
+_ATTRIBUTE = re.compile(r"""(?<![\w-])(name|value)\s*=\s*(?:"([^"]*)"|'([^']*)')""")
+_ELEMENT = re.compile(rf"<{_NAME}(?:\s[^<>]*)?>(?P<value>[^<>\n]+)</")
+_ARGUMENTS = r"(?:\\\n|[^\n|;&]){0,400}?\s"
+#: What stands before a secret that has no name.
+_PREFIXES = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
+    rf"\b(?:mysql|mariadb)\w*\b{_ARGUMENTS}-p(?=\S)",
+    rf"\b(?:sshpass|fence_\w+|pcs|mongo\w*)(?=\s){_ARGUMENTS}-p[ \t]*",
+    *(rf"\bipmitool\b{_ARGUMENTS}-{letter}[ \t]*" for letter in "Pky"),
+    *(rf"\bsnmp\w+(?=\s){_ARGUMENTS}-{letter}[ \t]*" for letter in "cAX"),
+    rf"\bredis-cli\b{_ARGUMENTS}-a[ \t]+", rf"\bldap\w+(?=\s){_ARGUMENTS}-w[ \t]*",
+    rf"\b(?:curl|smbclient|net)(?=\s){_ARGUMENTS}(?:-[uU]|--user)[ \t=]*[\"']?[\w.@\\-]+[:%]",
+    r"passw\w*_script\W{1,9}(?:[\w\"=/ ]{0,20}/)?echo[ \t]+",
+    r"\b(?:sqlplus|rman)\b[^\n/]{0,80}\w/", r"\bstats[ \t]+auth[ \t]+[\"']?[^\s:]+:",
+    r"(?<![\w-])(?:auth_pass|shared-secret|insecure-password|requirepass|masterauth)[ \t]+",
+    r"^[ \t]*(?:user|machine)[ \t].*?[ \t]password[ \t]+", r"\bsentinel[ \t]+auth-pass[ \t]+\S+[ \t]+",
+    r"(?i)\bidentified[ \t]+(?:with[ \t]+\w+[ \t]+)?by[ \t]+(?:password[ \t]+)?(?=\\?['\"])",
+    r"(?i)\b(?:password|secret)[ \t(]+(?=['\"]\S+['\"])",
+    r"(?i)\bauthorization:?[ \t\"'\\]+(?:basic|bearer|token)[ \t\\]+",
+    r"\becho[ \t]+(?:-\w+[ \t]+)?(?=[^\n|]*\|[ \t]*(?:sudo[ \t]+)?passwd\b)",
+    r"^[ \t]*\d+[ \t]+(?i:sha1|md5|sha256|sha512)[ \t]+"))  # authkeys(5)
+#: The group is the secret.
+_PATTERNS = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
+    r"://[^/\s:@]*:([^/\s\"'<]+)@",
+    r"^[\w.*/-]+:(?:\d+|\*):[\w.*-]+:[\w.*@-]+:(\S+)[ \t\r]*$",  # .pgpass
+    r"""\becho[ \t]+(?:-\w+[ \t]+)?["']?\w+:([^\n|]*?)["']?[ \t]*\|[ \t]*(?:sudo[ \t]+)?chpasswd""",
+    r"""\bchpasswd[ \t]*<<<[ \t]*["']?\w+:([^\s"']+)""",
+    r"(?<!\w)(\$(?:1|2[aby]|5|6|y|apr1)\$[\w./$=]{8,}|\{S?SHA\d*\}[\w+/=]+)",  # crypt(5), htpasswd(1)
+    r"\b(AKIA[0-9A-Z]{16}|gh[pousr]_\w{30,}|glpat-[\w-]{20,}|xox[abp]-[\w-]{10,}|eyJ[\w-]{8,}\.[\w-]+\.[\w-]+)",
+    r"//hooks\.slack\.com/services/([\w/]+)"))
+#: ``-pWORD``, or ``-p WORD`` after a user, of a command that is not known.
+_SHORT_OPTION = re.compile(rf"""(?<=[\s"'=])-[pP](?=\S)(?!rint0)|(?<=[\s"'])-[uUl]{_ARGUMENTS}-[pP][ \t]+""")
+#: ha.cf(5): a plugin's parameters have no names. The first is the device or the node; any other may be the password.
+_STONITH_HOST = re.compile(r"^[ \t]*#?stonith(?:_host[ \t]+\S+)?(?:[ \t]+\S+){2}(.*)", re.MULTILINE)
+_PRIVATE_KEY = re.compile(r"-----BEGIN [A-Z ]*(?:PRIVATE KEY|Static key V1)[A-Z ]*-----((?:[\s\w+/=:,\\#;&]|-(?!-))*)"
+                          r"(?:-----END [^-]*-----)?")
+_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
+#: In a file of secrets: a line of one word, ``user:secret``, or what a password script prints.
+_SECRET_LINE = re.compile(
+    r"""^[ \t]*(?:(?:echo|printf)(?:[ \t]+(?:-n|["']?%s(?:\\n)?["']?))?[ \t]+["']?([^"'\n]+)["']?|"""
+    r"(?:[\w.@-]+:)?(?!-----|(?:fi|done|esac|else|then|do|exit)\b)([^\s#]\S{3,}))[ \t\r]*$", re.MULTILINE)
+_SUBSTITUTE = re.compile(r"msk[0-9a-f]{5}(?:x[0-9a-f]{5})?")
+#: VRRP compares only this many characters of a password (RFC 2338, 5.3.6.2).
+_VRRP_LENGTH = 8
+
+
+def is_secret(name: str, value: str | None = None) -> bool:
+    """Return whether the parameter ``name`` holds a secret. A ``value`` that is a switch or a path is none."""
+    key = re.sub(r"[.-]", "_", name).lower().strip("_")
+    if _HARMLESS_NAME.search(key):
+        # A parameter for a secret's file may have the secret itself in it by mistake.
+        is_no_file = value is not None and not re.search(r"[/.$\s]", value) and not _ORDINARY.fullmatch(value)
+        return is_no_file and bool(_SECRET_FILE_NAME.search(key))
+    if value is None:
+        return bool(_SECRET_NAME.search(key))
+    if not _may_be_secret(value) or (key == "token" and re.fullmatch(r"[\d.]+\s*[a-z]{0,4}", value)):  # Corosync's
+        return False
+    if _AMBIGUOUS_NAME.fullmatch(key):
+        return not _ORDINARY.fullmatch(value)
+    return bool(_SECRET_NAME.search(key))
+
+
+def mask(text: str) -> str:
+    """Return ``text`` for a person to read: secrets and substitutes are ``...``, and control characters are escaped."""
+    # In a message, a colon after a value is punctuation.
+    spans = [(start, end - text.endswith(":", start + 1, end)) for start, end in _named_spans(text)
+             if not _is_reference(text[start:end])]
+    text = _replace(text, dict.fromkeys(spans, "..."))
+    return "\n".join(map(one_line, _SUBSTITUTE.sub("...", text).split("\n")))
+
+
+@contextmanager
+def masked_errors() -> Iterator[None]:
+    """Apply ``mask`` to the message of a FencelineError that leaves the block."""
+    try:
+        yield
+    except FencelineError as error:
+        error.message, error.detail = mask(error.message), mask(error.detail)
+        raise
+
+
+def one_line(text: str) -> str:
+    """Return ``text`` with line breaks and other control characters escaped, so that it cannot end a comment."""
+    if text.isprintable():
+        return text
+    return "".join(char if char.isprintable() or char == "\t" else ascii(char)[1:-1] for char in text)
+
+
+class Secrets:
+    """The secrets in the files of one cluster, each with a substitute such as ``msk00001``.
+
+    Equal secrets get equal substitutes, so a client and its server still agree, and rules still see passwords that
+    differ. A substitute is a serial number and says nothing about its secret. Line numbers do not change.
+    """
+
+    def __init__(self, files: Iterable[tuple[str, str]]) -> None:
+        """Search ``files``, which are (name, text)."""
+        files = list(files)
+        everything = "\n".join(text for _, text in files)
+        self._taken = {token[:_VRRP_LENGTH] for token in _SUBSTITUTE.findall(everything)}
+        self._serials = (serial for serial in map("msk{:05x}".format, itertools.count(1)) if serial not in self._taken)
+        self._prefixes: dict[str, str] = {}
+        self._substitutes: dict[str, str] = {}
+        self._identifiers = {word for match in _IDENTIFIER.finditer(everything)
+                             for word in (match[1] or match[2]).split()}
+        self._spans = self._search(files, everything)
+        values = dict.fromkeys(text[start:end] for text, spans in self._spans.items() for start, end in spans)
+        #: Every secret that was found.
+        self.values = frozenset(values)
+        spellings = {spelling for value in values for spelling in (value, html.unescape(value), html.escape(value))
+                     if spelling not in self._identifiers}
+        distinctive = {value for value in spellings if not _ORDINARY.fullmatch(value)}
+        self._anywhere = _any_of(distinctive, r"(?:(?<![A-Za-z0-9])|(?<=-[A-Za-z]))", r"(?![A-Za-z0-9])")
+        self._in_comments = _any_of({value for value in spellings - distinctive if len(value) > 3},
+                                    r"(?<![\w/.-])", r"(?![\w/-])")
+
+    def substitute(self, text: str) -> str:
+        """Return ``text``, one of the files that were searched, with substitutes in the place of its secrets."""
+        spans = [*self._spans.get(text, ()), *(match.span() for match in self._anywhere.finditer(text)), *(
+            match.span() for comment in _COMMENT.finditer(text)
+            for match in self._in_comments.finditer(text, *comment.span()))]
+        return _replace(text, {span: self._substitute_for(text[slice(*span)]) for span in sorted(spans)})
+
+    def _substitute_for(self, value: str) -> str:
+        value = html.unescape(value)
+        if value not in self._substitutes:
+            prefix = value[:_VRRP_LENGTH]
+            if prefix not in self._prefixes:
+                self._prefixes[prefix] = next(self._serials)
+            self._substitutes[value] = self._prefixes[prefix] + (
+                "" if value == prefix else f"x{len(self._substitutes):05x}")
+        return self._substitutes[value]
+
+    def _search(self, files: list[tuple[str, str]], everything: str) -> dict[str, list[Span]]:
+        """Return {text: spans}. A variable that is used as a secret is a secret where it is assigned."""
+        secret_files = {PurePosixPath(everything[slice(*span)]).name for name, span in _assignments(everything)
+                        if _SECRET_FILE_NAME.search(name)}
+        assigned: dict[str, list[tuple[str, Span]]] = {}
+        pending: list[tuple[str, Span]] = []
+        for name, text in files:
+            for variable, span in _assignments(text):
+                assigned.setdefault(variable, []).append((text, span))
+            base = PurePosixPath(name).name
+            is_secret_file = base in secret_files or (not text.startswith("#!") and (
+                is_secret(base) or is_secret(base.rpartition(".")[0]) or re.fullmatch(r"\s*[^\s<]{12,}\s*", text)))
+            spans = [*_named_spans(text), *_unnamed_spans(text, self._identifiers)]
+            spans += [match.span(match.lastindex) for match in _SECRET_LINE.finditer(text)] if is_secret_file else []
+            pending += [(text, span) for span in spans]
+        variables = set(assigned)
+        found: dict[str, list[Span]] = {}
+        shell = {text: bool(_IS_SHELL.search(text)) for _, text in files}
+        for text, (start, end) in pending:  # grows as variables are followed
+            value = text[start:end]
+            variable = _VARIABLE.fullmatch(value)
+            expands = shell[text] and text[start - 1:start] != "'"
+            is_computed = _TEMPLATE.match(value) or (expands and value.startswith(("$(", "`")))
+            if variable and (expands or variable[1] in variables or variable[1].isupper() or "{" in value):
+                pending += [(other, span) for other, span in assigned.pop(variable[1], [])
+                            if other[slice(*span)] not in self._identifiers]
+                pending += [(text, (start + variable.start(2), start + variable.end(2)))] if variable[2] else []
+            elif _may_be_secret(value) and not is_computed:
+                found.setdefault(text, []).append((start, end))
+        return found
+
+
+def with_throwaway_keys(texts: dict[str, str]) -> dict[str, str]:
+    """Return ``texts`` {name: text} with working PEM keys, so that a server can start.
+
+    If there is a private key, every private key becomes one fixed, public key, and every certificate a self-signed one
+    for that key.
+    """
+    if not any(map(_PRIVATE_KEY.search, texts.values())):
+        return texts
+    from cryptography import x509
+    from cryptography.hazmat.primitives import serialization
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+    key = Ed25519PrivateKey.from_private_bytes(bytes(32))
+    subject = x509.Name.from_rfc4514_string("CN=fenceline.invalid")
+    certificate = x509.CertificateBuilder(subject, subject, key.public_key(), 1, datetime(2000, 1, 1),
+                                          datetime(2100, 1, 1)).sign(key, None)
+    pem = serialization.Encoding.PEM
+    key_text = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()).decode().strip()
+    certificate_text = certificate.public_bytes(pem).decode().strip()
+    return {name: _CERTIFICATE.sub(certificate_text, _PRIVATE_KEY.sub(key_text, text)) for name, text in texts.items()}
+
+
+def _may_be_secret(value: str) -> bool:
+    return bool(value.strip()) and not _SWITCH.fullmatch(value) and not _PATH.fullmatch(value)
+
+
+def _is_reference(value: str) -> bool:
+    return bool(_VARIABLE.fullmatch(value)) and ":" not in value
+
+
+def _values_after(pattern: re.Pattern[str], text: str) -> Iterator[tuple[re.Match[str], Span]]:
+    """Yield each match of ``pattern`` with the value that follows it, without quotation marks."""
+    syntax = _SHELL_VALUE if _IS_SHELL.search(text) else _VALUE
+    for match in pattern.finditer(text):
+        if value := syntax.match(text, match.end("sign") if "sign" in pattern.groupindex else match.end()):
+            yield match, value.span(value.lastgroup)
+
+
+def _assignments(text: str) -> Iterator[tuple[str, Span]]:
+    """Yield (name, value) of each ``name=value``, also within another value."""
+    for match, (start, end) in _values_after(_ASSIGNMENT, text):
+        quote = text[match.start() - 1:match.start()]
+        if quote in ("'", '"') and start == match.end() and quote not in match[0]:  # "name=two words"
+            rest = re.compile(rf"[^\n={quote}]*(?={quote})").match(text, end)
+            end = rest.end() if rest else end
+        yield match["name"], (start, end)
+
+
+def _named_spans(text: str) -> Iterator[Span]:
+    """Yield the secrets whose syntax leaves no doubt, even in the middle of a message."""
+    named = [*_assignments(text), *((match["name"], match.span("value")) for match in _ELEMENT.finditer(text))]
+    named += [(match["name"], span) for match, span in _values_after(_OPTION, text) if match[0].startswith("--")]
+    for tag in _TAG.finditer(text):
+        pair = {match[1]: match.span(match.lastindex) for match in _ATTRIBUTE.finditer(text, *tag.span())}
+        if len(pair) == 2:
+            named.append((html.unescape(text[slice(*pair["name"])]), pair["value"]))
+    for name, (start, end) in named:
+        if is_secret(name, text[start:end]):
+            yield from (line.span() for line in re.compile(r"[^\r\n]+").finditer(text, start, end))
+    for pattern in _PATTERNS:
+        yield from (match.span(1) for match in pattern.finditer(text))
+
+
+def _unnamed_spans(text: str, identifiers: Collection[str]) -> Iterator[Span]:
+    """Yield the secrets that are known by their position in a file."""
+    for pattern in _PREFIXES:
+        yield from (span for _, span in _values_after(pattern, text))
+    for pattern in (_OPTION, _ATTRIBUTE_UPDATE):
+        yield from (span for match, span in _values_after(pattern, text)
+                    if is_secret(match["name"], text[slice(*span)]))
+    is_shell = bool(_IS_SHELL.search(text))
+    for match, span in _values_after(_DIRECTIVE, text):
+        has_sign = bool(match["sign"].strip()) and match["sign"] != ":"
+        if match["name"] in identifiers or not is_secret(match["name"], text[slice(*span)]):
+            continue
+        rest = _LINE_REST.match(text, match.end()) if has_sign and not is_shell else None
+        if rest and not match[0].lstrip().startswith(("#", "!", ";")):
+            is_list = match["sign"] == "=" and match[0][0] in " \t"  # a continued statement of crm
+            yield span if is_list else rest.span("bare")
+        elif _LINE_END.match(text, span[1]):
+            yield span
+    guesses = [span for _, span in _values_after(_SHORT_OPTION, text)]
+    guesses += [span for comment in _COMMENT.finditer(text) for span in _in_sentences(text, comment)]
+    for span in guesses:
+        value = text[slice(*span)]
+        if not (_PROSE.fullmatch(value) or _ADDRESS.fullmatch(value) or value in identifiers or value[0] in "/-"):
+            yield span
+    for line in _STONITH_HOST.finditer(text):
+        for word in re.compile(r"\S+").finditer(text, *line.span(1)):
+            is_setting = re.fullmatch(r"lan(plus)?|reboot|power_cycle|\d{1,5}|[#\\]", word[0])
+            if not (is_setting or _ADDRESS.fullmatch(word[0]) or word[0] in identifiers):
+                yield word.span()
+    for key in _PRIVATE_KEY.finditer(text):
+        yield from (line.span() for line in re.compile(r"[A-Za-z0-9+/=]{4,}").finditer(text, *key.span(1)))
+
+
+def _in_sentences(text: str, comment: re.Match[str]) -> Iterator[Span]:
+    """Yield the words after a secret's name in a comment: "the password is ..."."""
+    for match in _IN_SENTENCE.finditer(text, *comment.span()):
+        if is_secret(match["name"]) and (value := _VALUE.match(text, match.end("sign"), comment.end())):
+            yield value.span(value.lastgroup)
+
+
+def _any_of(values: Collection[str], before: str, after: str) -> re.Pattern[str]:
+    choices = "|".join(map(re.escape, sorted(values, key=lambda value: (-len(value), value))))
+    return re.compile(f"{before}(?:{choices}){after}" if choices else "(?!)")
+
+
+def _replace(text: str, replacements: dict[Span, str]) -> str:
+    """Apply ``replacements``. Of overlapping spans the first and longest is used, and covers the others."""
+    parts, position = [], 0
+    for start, end in sorted(replacements, key=lambda span: (span[0], -span[1])):
+        if start >= position:
+            parts += [text[position:start], replacements[start, end]]
+        position = max(position, end)
+    return "".join([*parts, text[position:]])

@@ -1,0 +1,167 @@
+"""Secrets in the input appear nowhere but in config/."""
+
+import json
+import os
+import ssl
+import subprocess
+import sys
+
+import pytest
+
+from fenceline.accept import tools
+from fenceline.accept.acceptance import write_report
+from fenceline.cli import main
+from tests.accept.clusters import CLEAN, COROSYNC, CRM
+from tests.accept.test_acceptance import run_folder
+from tests.accept.test_handed import CIB
+from tests.scenario.test_plugin import CHECKOUT, CONFTEST
+
+#: Parameters of fence agents, resource agents and services.
+NAMES = [
+    "password", "passwd", "snmp_priv_passwd", "community", "api_key", "apikey", "access_key", "secret_key",
+    "hexadecimal_kg", "token", "auth_token", "session_token", "client_secret", "applicationKey", "privatekey",
+    "passphrase", "credentials", "incoming_password", "monpassword", "test_passwd", "replication_passwd",
+    "erlang_cookie", "wsrep_sst_auth", "authkey", "psk", "bindpw", "db_pass", "MYSQL_PWD", "license-key", "key",
+    "pin", "secretAccessKey", "requirepass", "identity_file"]
+#: The secret is at {}.
+SERVICE_LINES = [
+    "password = {}", "password={}", "  api_key: {}", '{{"token": "{}"}}', "mysql -uroot -p{} -e x",
+    "check -u app -p {}",
+    "ipmitool -H h -U u -P {} power status", "sshpass -p '{}' ssh h", "curl -u admin:{} http://h/",
+    "x --api-key {}", "url=postgres://u:{}@h/db", "    stats auth admin:{}",
+    "user a insecure-password {}", "masterauth {}",
+    "db:5432:*:repl:{}", "CREATE USER a IDENTIFIED BY '{}';", "echo hacluster:{} | chpasswd", "# the password is {}",
+    "echo {} | passwd --stdin hacluster", "<password>{}</password>", "X={}\nlogin password=$X", "PW=${{PW:-{}}}",
+    'opts="-uroot -p{}"', "snmpget -v2c -c {} h", 'curl -H "Authorization: Bearer {}" h', "password = two {}",
+    "crm_resource -r db --set-parameter api_key -v {}", "password=a;{}", "secret={0}\nrun {0}",
+    "-----BEGIN RSA PRIVATE KEY-----\n{}\n-----END RSA PRIVATE KEY-----"]
+MARK = "Zq7x"
+
+
+def secret(number):
+    return f"{MARK}{number:03}Kw"
+
+
+PAIRS = [(name, secret(number)) for number, name in enumerate(NAMES)]
+WORDS = " ".join(f"{name}={value}" for name, value in PAIRS)
+NVPAIRS = "\n".join(f"<nvpair value='{value}&amp;{MARK}'\n id='p{value[4:]}' name='{name}'/>" for name, value in PAIRS)
+SERVICE = "".join(f"{line.format(secret(100 + number))}\n" for number, line in enumerate(SERVICE_LINES))
+
+
+def planted(cluster, old, new):
+    assert any(old in text for text in CLEAN[cluster].values())
+    return {name: text.replace(old, new) for name, text in CLEAN[cluster].items()}
+
+
+INPUTS = {
+    "crm": {"crm.txt": CRM.replace("password=p", WORDS).replace("configfile=", f"{WORDS} configfile="),
+            "corosync.conf": COROSYNC.replace("version: 2", f"version: 2\n    key: {secret(200)}"),
+            "my.cnf": f"# /etc/mysql/my.cnf\n[client]\n{SERVICE}", "run.sh": f"#!/bin/sh\n# /opt/run.sh\n{SERVICE}",
+            "notes.txt": f"Log in as root with {secret(201)}.\n"},
+    "cib": {"cib.xml": CIB.replace("</instance_attributes>", f"{NVPAIRS}</instance_attributes>")},
+    "pcs": {"setup.sh": f"{CLEAN['gfs2']['setup.sh']}\nV={secret(202)}\npcs host auth a -u hacluster -p {secret(203)}\n"
+                        f"pcs resource create db ocf:heartbeat:mysql {WORDS} check_passwd=\"$V\"\n"
+                        f"add() {{ pcs resource create $1 Dummy token=$2; }}\nadd other {secret(208)}\n"},
+    "keepalived": planted("keepalived", "advert_int 1", f"authentication {{ auth_pass {secret(204)} }}\nadvert_int 1"),
+    "heartbeat": planted("heartbeat", "sha1 secret", f"sha1 {secret(205)}"),
+    "drbd": planted("drbd", "common {", f'common {{\n net {{ shared-secret "{secret(206)}"; }}'),
+    "refused": {"crm.txt": f"{CRM}primitive x Dummy params api_key={secret(207)} op monitor {{a={secret(207)}\n"},
+}
+
+
+def write_input(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    return str(folder)
+
+
+class RecordingTools:
+    """Records what the cluster's tools, and so their cache, would be given."""
+
+    def __init__(self):
+        self.files = []
+
+    def run(self, script, files):
+        self.files.append(dict(files))
+        raise tools.ToolsError("not here")
+
+
+@pytest.fixture(autouse=True)
+def recorder(monkeypatch):
+    recording = RecordingTools()
+    monkeypatch.setattr(tools, "find_tools", lambda: recording)
+    return recording
+
+
+def adopt(tmp_path, files):
+    assert main(["adopt", write_input(tmp_path / "in", files), "--into", str(tmp_path / "out")]) == 0
+    return tmp_path / "out"
+
+
+@pytest.mark.parametrize("kind", INPUTS)
+def test_no_secret_is_in_any_output_or_in_a_file_outside_config(kind, tmp_path, capsys, recorder):
+    source, project = write_input(tmp_path / "in", INPUTS[kind]), tmp_path / "out"
+    assert main(["adopt", source, "--into", str(project)]) == (kind == "refused")
+    main(["import", source])
+    if kind != "refused":
+        run_folder(project / "reports", "The node that serves loses its power")
+        write_report(project, project / "reports")
+        assert all((project / "config" / name).read_text() == text for name, text in INPUTS[kind].items())
+    texts = {str(path): path.read_text() for path in project.rglob("*")
+             if path.is_file() and not path.is_relative_to(project / "config")}
+    texts |= {"output": "".join(capsys.readouterr()), "tools": json.dumps(recorder.files, indent=0)}
+    assert [(name, line) for name, text in texts.items() for line in text.splitlines()
+            if MARK.lower() in line.lower()] == []
+
+
+def test_no_secret_is_in_a_run_folder_or_in_allure_results(tmp_path):
+    project = adopt(tmp_path, INPUTS["crm"])
+    (project / "conftest.py").write_text(CONFTEST)  # a fake cluster
+    (project / "features" / "acceptance.feature").write_text(
+        'Feature: f\n  Scenario: s\n    Given the topology "pair" is up and "g" is answering\n')
+    done = subprocess.run([sys.executable, "-m", "pytest", "--alluredir=allure", "--fenceline-driver=uml"], cwd=project,
+                          env={**os.environ, "PYTHONPATH": str(CHECKOUT)}, capture_output=True, text=True, timeout=300)
+    assert list(project.glob("allure/*-result.json")) and list(project.glob("reports/**/topology.yaml")), done.stdout
+    assert MARK not in done.stdout + done.stderr
+    assert [path for path in project.rglob("*") if path.is_file() and MARK.encode() in path.read_bytes()
+            and not path.is_relative_to(project / "config")] == []
+
+
+def test_config_is_private_and_ignored_by_git(tmp_path):
+    project = adopt(tmp_path, CLEAN["heartbeat"])
+    config = project / "config"
+    assert {path.stat().st_mode & 0o777 for path in (config, *config.rglob("*"))} == {0o700, 0o600}
+    assert "/config/" in (project / ".gitignore").read_text().split()
+
+
+def test_a_client_and_its_server_get_the_same_substitute(tmp_path):
+    project = adopt(tmp_path, {"crm.txt": CRM.replace("configfile=", f"test_passwd={secret(1)} configfile="),
+                               "my.cnf": f"# /etc/my.cnf\n[client]\npassword={secret(1)}\n"})
+    substitute = (project / "adopted/files/etc/my.cnf").read_text().split("=")[-1].strip()
+    assert substitute.isalnum() and substitute != secret(1)
+    assert f'name="test_passwd" value="{substitute}"' in (project / "adopted/cib.xml").read_text()
+
+
+@pytest.mark.parametrize("password", ["monitor", "apache", "heartbeat", "fence-one", "3000"])
+def test_a_password_that_is_also_a_keyword_or_a_name_changes_nothing_else(password, tmp_path):
+    files = {"corosync.conf": COROSYNC, "crm.txt": CRM}
+    usual = adopt(tmp_path / "usual", files)
+    weak = adopt(tmp_path / "weak", files | {"crm.txt": CRM.replace("password=p", f"password={password}")})
+    for name in ("adopted/cib.xml", "adopted/corosync.conf", "topologies/pair.yaml"):
+        assert (weak / name).read_text() == (usual / name).read_text()
+
+
+def test_a_private_key_and_its_certificate_become_a_pair_that_works(tmp_path):
+    pem = "# /etc/ssl/web.{0}\n-----BEGIN {1}-----\n" + secret(1) + "\n-----END {1}-----\n"
+    project = adopt(tmp_path, {"crm.txt": CRM, "web.key": pem.format("key", "PRIVATE KEY"),
+                               "web.crt": pem.format("crt", "CERTIFICATE")})
+    folder = project / "adopted/files/etc/ssl"
+    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(folder / "web.crt", folder / "web.key")
+
+
+def test_a_password_script_and_a_password_file_are_secrets(tmp_path):
+    crm = CRM.replace("password=p", "passwd_script=/opt/bmc.sh").replace("configfile=", "pass_file=/opt/db a=")
+    project = adopt(tmp_path, {"crm.txt": crm, "bmc.sh": f"#!/bin/sh\n# /opt/bmc.sh\necho {secret(1)}\n",
+                               "db": f"# /opt/db\n{secret(2)}\n"})
+    assert [MARK in path.read_text() for path in (project / "adopted/files/opt").iterdir()] == [False, False]
