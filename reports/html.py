@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from pathlib import Path
 
+from fenceline.core.paths import replace_file
 from fenceline.judge import judge, load_run
 from fenceline.model.event import Event
-from fenceline.model.run_folder import write_run_file
 from fenceline.reports import lanes
 from fenceline.reports.pages import render
 from fenceline.reports.tables import closing_text, headline
@@ -27,7 +27,7 @@ def write_run_page(folder: Path | str) -> Path:
     picture = timeline_svg(events, topology, judgement)
     write_timeline(folder, picture)
     asked = any(event.kind == "reply" for event in events)
-    return write_run_file(folder, PAGE, render(
+    return replace_file(folder / PAGE, render(
         "run.html.j2", name=str(lanes.scenario_of(events).get("name") or folder.name), judgement=judgement,
         picture=picture,
         told=[judgement.reason, headline(judgement, asked), *closing_text(judgement).splitlines()],

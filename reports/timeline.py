@@ -10,8 +10,8 @@ import functools
 from collections.abc import Iterable
 from pathlib import Path
 
+from fenceline.core.paths import replace_file
 from fenceline.model.event import Event
-from fenceline.model.run_folder import write_run_file
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
 from fenceline.reports import lanes, palette
@@ -61,10 +61,10 @@ def timeline_png(svg: str) -> bytes | None:
 
 def write_timeline(folder: Path, svg: str) -> list[Path]:
     """Saves the picture in ``folder`` as timeline.svg, and as timeline.png where that can be made; the paths."""
-    written = [write_run_file(folder, SVG_FILE, svg)]
+    written = [replace_file(folder / SVG_FILE, svg)]
     png = timeline_png(svg)
     if png is not None:
-        written.append(write_run_file(folder, PNG_FILE, png))
+        written.append(replace_file(folder / PNG_FILE, png))
     return written
 
 

@@ -13,8 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError
-from fenceline.core.paths import confined
-from fenceline.model.run_folder import write_run_file
+from fenceline.core.paths import confined, replace_file
 from fenceline.model.verdict import Verdict
 from fenceline.reports.acceptance import Row, acceptance_page, read_row, sentence
 
@@ -97,7 +96,7 @@ def write_report(project: Path, folder: Path, wanted: int | None = None) -> Acce
     rows = _rows(folder, told)
     count = planned(project) if wanted is None else wanted
     folder.mkdir(parents=True, exist_ok=True)
-    page = write_run_file(folder, PAGE, acceptance_page(told, rows, count, folder))
+    page = replace_file(folder / PAGE, acceptance_page(told, rows, count, folder))
     mistakes = sum(not one["remark"] for one in told["findings"])
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
     return Acceptance(page, sentence(told["topology"], rows, count, mistakes, told["budget"]),

@@ -18,9 +18,9 @@ from typing import IO, Any
 
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome, outcome_to_json
 from fenceline.chaos.schedule import Schedule, parse_schedule
-from fenceline.core.disk_space import replace_file
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.paths import replace_file
 from fenceline.core.progress import Progress
 from fenceline.machines.drivers import needs_network, provide_kernel
 from fenceline.model.documents import parse_yaml

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from fenceline.chaos.archive import BadArchiveError, unpack
 from fenceline.chaos.crew import News, Order
-from fenceline.core.disk_space import replace_file, reporting_full_disk
+from fenceline.core.disk_space import reporting_full_disk
+from fenceline.core.paths import replace_file
 from fenceline.reports.untrusted import printable, safe_svg
 
 #: The ``origin`` of a job that runs scenarios, as opposed to an episode.

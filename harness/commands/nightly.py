@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 
 from fenceline.commands.chaos import INTERRUPTED, PROMISE_BROKE, base_of, profiles_of, reap_dead
 from fenceline.commands.cluster import end_as_by_ctrl_c, say
-from fenceline.core.disk_space import replace_file, reporting_full_disk, require_space
+from fenceline.core.disk_space import reporting_full_disk, require_space
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.paths import replace_file
 from fenceline.core.project import Project, project_here
 
 if TYPE_CHECKING:

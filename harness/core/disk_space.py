@@ -87,20 +87,3 @@ def reserved_space(folder: Path, size_bytes: int) -> Iterator[None]:
         with contextlib.suppress(OSError):
             os.posix_fallocate(stack.enter_context(tempfile.TemporaryFile(dir=folder)).fileno(), 0, size_bytes)
         yield
-
-
-def replace_file(path: Path, content: str | bytes) -> None:
-    """Write ``content`` to ``path`` completely or not at all. Text is written as UTF-8.
-
-    Raises:
-        OSError: If it cannot be written. An earlier file at ``path`` is then unchanged.
-    """
-    partial = path.with_name(f".{path.name}.{os.getpid()}.partial")
-    try:
-        partial.write_bytes(content.encode(errors="replace") if isinstance(content, str) else content)
-        partial.replace(path)
-    except OSError as error:
-        raise OSError(error.errno, error.strerror, str(path)) from None
-    finally:
-        with contextlib.suppress(OSError):
-            partial.unlink()

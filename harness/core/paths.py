@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import subprocess
 from pathlib import Path, PurePath, PurePosixPath
@@ -50,6 +51,25 @@ def create_file(folder: Path, name: str | PurePath, content: str | bytes, mode: 
     with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode), "wb") as file:
         os.fchmod(file.fileno(), mode)
         file.write(content.encode(errors="replace") if isinstance(content, str) else content)
+    return path
+
+
+def replace_file(path: Path, content: str | bytes) -> Path:
+    """Write ``content`` to ``path`` completely or not at all, and return ``path``. Text is written as UTF-8.
+
+    A symbolic link at ``path`` is replaced, not followed.
+
+    Raises:
+        OSError: If the file cannot be written. An earlier file at ``path`` is then unchanged.
+    """
+    partial = path.with_name(f".{path.name}.{os.getpid()}.partial")
+    try:
+        partial.unlink(missing_ok=True)
+        create_file(partial.parent, partial.name, content).replace(path)
+    except OSError as error:
+        with contextlib.suppress(OSError):
+            partial.unlink()
+        raise OSError(error.errno, error.strerror, str(path)) from None
     return path
 
 

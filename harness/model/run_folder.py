@@ -8,7 +8,7 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
-from fenceline.core.paths import UnsafePathError, confined, create_file
+from fenceline.core.paths import UnsafePathError, confined
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
@@ -76,13 +76,3 @@ def read_run_facts(folder: Path) -> dict[str, Any]:
     except ValidationError as error:
         raise ValueError(errors_text(str(folder / "run.json"), error)) from error
     return facts
-
-
-def write_run_file(folder: Path, name: str, content: str | bytes) -> Path:
-    """Write the file ``name`` directly in ``folder`` and return its path. A link of that name is replaced.
-
-    Raises:
-        OSError: If the file cannot be written.
-    """
-    (folder / name).unlink(missing_ok=True)
-    return create_file(folder, name, content)

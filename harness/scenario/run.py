@@ -16,9 +16,10 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.code import code_key
-from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full, replace_file
+from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.core.interrupts import uninterrupted
+from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image import find_image, recipe_key

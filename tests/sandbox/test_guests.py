@@ -45,7 +45,7 @@ def test_hostfs_shows_only_the_sandbox(driver, markers, tmp_path):
         guest.run("modprobe hostfs; mkdir /host && mount -t hostfs -o / none /host && test -e /host/usr/bin/sh")
         markers.assert_untouched(guest.run(f"bash -c {shlex.quote(markers.attack('/host'))}").out)
         visible = guest.run(f"ls /host{cluster.folder}").out.split()
-    assert "rs-01" in visible and not {"id_ed25519", "rs-02", "rs-02.seed", "topology.yaml"} & set(visible)
+    assert "rs-01.d" in visible and not {"id_ed25519", "rs-02.d", "rs-02.seed", "topology.yaml"} & set(visible)
     assert not cluster.folder.exists()
 
 

@@ -59,8 +59,8 @@ def test_the_program_is_unprivileged_on_the_host():
     assert int(status["CapPrm"], 16) == int(status["CapAmb"], 16) == 0
 
 
-@pytest.mark.parametrize("command", ["unshare --user true", "mount -t tmpfs none /tmp", "touch /usr/bin/new", "touch /new",
-                                     "test -e /usr/src",
+@pytest.mark.parametrize("command", ["unshare --user true", "mount -t tmpfs none /tmp", "touch /usr/bin/new",
+                                     "touch /new", "test -e /usr/src",
                                      "test -w /proc/sys/kernel/core_pattern", "test -e /dev/tty", "test -e /etc/shadow",
                                      "ls /proc/1/fd/0/", "python3 -c 'import ctypes; "
                                      "exit(ctypes.CDLL(None).syscall(250, 0, -3, 1) < 0)'"])
