@@ -272,7 +272,7 @@ def _cib(original: Original, one: Handed, tools: Tools | None) -> Cib:
     check_names(one.source, root)
     tool = "crmsh" if one.kind == "crm" else "pcs"
     if tools is None:
-        original.read_by = f"our own reader: {tool} itself needs root, and the guest image (fenceline image)"
+        original.read_by = f"our own reader: {tool} itself needs the guest image and the sandbox (fenceline doctor)"
     else:
         try:
             root, notes = _by_its_own(original, one, tools, root, notes)
