@@ -22,21 +22,34 @@ Span = tuple[int, int]
 # Names. They cover the metadata of fence-agents and resource-agents, and the usual services' own files.
 
 _SECRET_NAME = re.compile(
-    r"passw|passphrase|passcode|secret|credential|community|pwd|"
+    r"passw|passphrase|passcode|secret|credential|community|pwd|pswd?$|kennwort|"
     r"(pass|pw|psk|token|creds?|[a-z_]key|[a-z_]auth|_kg|_cookie|_pin|_otp|_salt|webhook(_url)?)(_?\d+)?$")
 #: These also name modes and numbers (``auth=md5``, ``key=1``), so the value decides.
 _AMBIGUOUS_NAME = re.compile(r"key|auth|kg|pin|otp|salt|bearer|identity|authorization|.*key_id")
+#: A secret's name with a qualifier (``apikey_prod``), or a setting (``token_warning``), so the value decides.
+_QUALIFIED_NAME = re.compile(r"(api_?key|access_?key|token|db_?pass|^pass)_")
 _HARMLESS_NAME = re.compile(
     r"(file|script|path|dir|method|type|prot|timeout|encryption|program|command|cmd|backend|length|check|chat|sync|"
-    r"server|name|enable|empty|authentication|bypass|secauth|apiauth)$|^(old)?pwd_?dir|^chpasswd$|"
+    r"server|name|enable|empty|authentication|bypass|secauth|apiauth|lifetime|policy)$|^(old)?pwd_?dir|^chpasswd$|"
     r"(proxy|cgi|wsgi|grpc|memcached)_?pass$|(transition|operation|pub|public|cache|hash|sort|reservation|ssl)_?key$")
 _SECRET_FILE_NAME = re.compile(
     r"(?i)(pass(w(or)?d)?|pwd?|secret|key|token|identity|credentials?)[_-]?(file|script|path)$|ssl_?key$")
 
 # Values.
 
-_SWITCH = re.compile(r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@")
-_PATH = re.compile(r"(/(etc|usr|var|srv|opt|root|home|run|dev|mnt|tmp|s?bin)|~|\.\.?)/[\w./@+-]*")
+_SWITCH = re.compile(r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@|"
+                     r"(compat|files)( [a-z ]+)?")  # nsswitch.conf(5)
+_PATH = re.compile(r"(/(etc|usr|var|srv|opt|root|home|run|dev|mnt|tmp|s?bin)|~|\.\.?)/[\w./@+-]*|"
+                   r"/[a-z][a-z\d_-]*/[a-z\d_./-]+|[\w./-]+\.(key|pem|crt|keytab)")
+#: Corosync's token timeout, or a port.
+_QUANTITY = re.compile(r"[\d.]{1,7}\s*[a-z]{0,4}")
+_AFTER_TOKEN = re.compile(r"(?i)(?<=token[=: ])|(?<=token[=: ][\"' ])")
+#: A SCSI reservation key, as fence_scsi and fence_mpath take it.
+_RESERVATION_KEY = re.compile(r"(0x)?[0-9a-fA-F]{1,16}")
+_LETTERS_AND_DIGITS = re.compile(r"(?=.*\d)(?=.*[A-Za-z])\S{8,}")
+#: A file of one word is taken for a key, unless the word is a setting, a host name or a version.
+_ONE_WORD = re.compile(r"\s*(?![\w.-]+=[^=\s]|[a-z\d-]+(\.[a-z\d-]+)+\s*\Z)[^\s<]{12,}\s*")
+_PUBLIC_FILE = re.compile(r"hostname|haresources|.*\.html?")
 _ADDRESS = re.compile(r"\d+(\.\d+){3}([:/]\d+)?")
 #: Such a value may also be a keyword, so it is replaced only where it stands as a secret, and in comments.
 _ORDINARY = re.compile(r".{0,5}|[A-Za-z][a-z]{0,6}|[A-Z]{0,7}|\d{0,7}|(?i:password|pacemaker|corosync|heartbeat|"
@@ -52,7 +65,7 @@ _IDENTIFIER = re.compile(
 
 # Syntax.
 
-_QUOTED = (r'"(?P<double>(?:\\.|[^"\\\n])*\\?)"' r"|'(?P<single>[^'\n]*)'|"
+_QUOTED = (r'"(?P<double>(?:\\.|[^"\\\n])*\\?)"' r"""|\$?'(?P<single>(?:[^'\n]|'\\''|'"'"')*)'|"""
            r'&quot;(?P<entity>[^\n]*?)&quot;|\\"(?P<escaped>[^\n]*?)\\"')
 _EXPANSION = r"\$\{[^}\n]*\}|\$\([^)\n]*\)|"
 #: Punctuation belongs to a bare value unless it ends it, or begins the next option of a list.
@@ -61,7 +74,7 @@ _VALUE = re.compile(rf"{_QUOTED}|(?P<bare>(?:{_EXPANSION}{_BARE})+)")
 _SHELL_VALUE = re.compile(rf"""{_QUOTED}|(?P<bare>(?:{_EXPANSION}\\\S|[^\s"'`<>|,;&()\\]|,(?![\w-]+=))+)""")
 _IS_SHELL = re.compile(r"\A#!|^[ \t]*(sudo )?(pcs|crm) ", re.MULTILINE)
 _NAME = r"(?P<name>[A-Za-z_][\w.-]{0,80})"
-_ASSIGNMENT = re.compile(rf"""(?<![\w.]){_NAME}(?:["'\]]*[ \t]+=>?[ \t]*|["'\]]*=>?|["']:[ \t]*)(?!=)""")
+_ASSIGNMENT = re.compile(rf"""(?<![\w.]){_NAME}(?:["'\]]*[ \t]+=>?[ \t]*|["'\]]*=>?|["'] ?:[ \t]*)(?!=)""")
 _DIRECTIVE = re.compile(rf"^[ \t]*(?:[#!;-][ \t]*)?{_NAME}(?P<sign>[ \t]*[=:][ \t]*|[ \t]+)", re.MULTILINE)
 _LINE_REST = re.compile(r"""(?!["'])(?P<bare>[^\s=](?:[^\n=]*?[^\s=;\\])??)[ \t]*(?:;|[ \t]#.*)?\r?$""", re.MULTILINE)
 _LINE_END = re.compile(r"""["']?[ \t]*(?:[;}#!]|\r?$)""", re.MULTILINE)
@@ -70,9 +83,16 @@ _ATTRIBUTE_UPDATE = re.compile(rf"(?<![\w.-]){_NAME}[ \t]+(?:-v|--parameter-valu
 _IN_SENTENCE = re.compile(rf"(?<![\w./-]){_NAME}(?=(?P<sign>:?[ \t]+(?:(?:is|was):?[ \t]+)?))")
 _COMMENT = re.compile(r"(?:^|(?<=\s))#(?![!\w]).*|^[ \t]*[#!;](?!!|uname).*|<!--[^<]*", re.MULTILINE)
 _TAG = re.compile(r"""<[\w:-]+\s(?:[^<>"']|"[^"<]*"|'[^'<]*')*>""")
-_ATTRIBUTE = re.compile(r"""(?<![\w-])(name|value)\s*=\s*(?:"([^"]*)"|'([^']*)')""")
-_ELEMENT = re.compile(rf"<{_NAME}(?:\s[^<>]*)?>(?P<value>[^<>\n]+)</")
+_ATTRIBUTE = re.compile(r"""(?<![\w-])(name|key|value)\s*=\s*(?:"([^"]*)"|'([^']*)')""")
+_CONTENT = r">\s*+(?:<!\[CDATA\[)?(?P<value>(?<=CDATA\[)[^\n]{1,400}?(?=\]\]>)|[^<>\n]++(?=\s*</))"
+_ELEMENTS = (re.compile(rf"<{_NAME}(?:\s[^<>]*)?{_CONTENT}"),
+             re.compile(rf"""<[\w:-]+\s(?:name|key)=["']{_NAME}["']{_CONTENT}"""))
+#: ``define('NAME', VALUE)`` of PHP, ``cibsecret set RESOURCE NAME VALUE``, and a YAML value on the next line.
+_NAMED_ARGUMENTS = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
+    rf"""\bdefine\([ \t]*["']{_NAME}["'],[ \t]*""", rf"\bcibsecret[ \t]+set[ \t]+\S+[ \t]+{_NAME}[ \t]+",
+    rf"^([ \t]*+){_NAME}:[ \t]*(?:[|>]-?)?\r?\n\1[ \t]+(?=\S*[^\s:]\r?$)"))
 _ARGUMENTS = r"(?:\\\n|[^\n|;&]){0,400}?\s"
+_PRINT = r"""\b(?:echo[ \t]+(?:-\w+[ \t]+)?|printf[ \t]+(?:["']%s(?:\\n)?["'][ \t]+)?+)"""
 #: What stands before a secret that has no name.
 _PREFIXES = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
     rf"\b(?:mysql|mariadb)\w*\b{_ARGUMENTS}-p(?=\S)",
@@ -88,14 +108,22 @@ _PREFIXES = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
     r"(?i)\bidentified[ \t]+(?:with[ \t]+\w+[ \t]+)?by[ \t]+(?:password[ \t]+)?(?=\\?['\"])",
     r"(?i)\b(?:password|secret)[ \t(]+(?=['\"]\S+['\"])",
     r"(?i)\bauthorization:?[ \t\"'\\]+(?:basic|bearer|token)[ \t\\]+",
-    r"\becho[ \t]+(?:-\w+[ \t]+)?(?=[^\n|]*\|[ \t]*(?:sudo[ \t]+)?passwd\b)",
+    rf"{_PRINT}(?=[^\n|]*\|[ \t]*(?:sudo[ \t]+)?passwd\b)", rf"\bpasswd(?=\s){_ARGUMENTS}<<<[ \t]*",
+    rf"\buser(?:add|mod)(?=\s){_ARGUMENTS}-p[ \t]*", rf"\bmysqladmin(?=\s){_ARGUMENTS}password[ \t]+",
+    r"\bhtpasswd[ \t]+-\w*b\w*(?:[ \t]+-\w+)*(?:[ \t]+\S+){2}[ \t]+", rf"\bSUSEConnect{_ARGUMENTS}-r[ \t]+",
+    r"(?i)\bhdbuserstore[ \t]+set(?:[ \t]+\S+){3}[ \t]+", r"(?i)^[ \t]*(?:incoming|outgoing)user[ \t]+\S+[ \t]+",
+    r"^[ \t]*(?:r[ow]community6?|com2sec6?(?:[ \t]+\S+){2})[ \t]+", r":[ \t]+PSK[ \t]+",
+    *(rf"^[ \t]*createUser{_ARGUMENTS}(?:{protocol})[\d-]*[ \t]+" for protocol in ("MD5|SHA", "DES|AES")),
+    r"^[ \t]*neighbor[ \t]+\S+[ \t]+password[ \t]+", r"(?i)\bx-(?:api-key|auth-token)[: \t]+",
     r"^[ \t]*\d+[ \t]+(?i:sha1|md5|sha256|sha512)[ \t]+"))  # authkeys(5)
 #: The group is the secret.
 _PATTERNS = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
     r"://[^/\s:@]*:([^/\s\"'<]+)@",
     r"^[\w.*/-]+:(?:\d+|\*):[\w.*-]+:[\w.*@-]+:(\S+)[ \t\r]*$",  # .pgpass
-    r"""\becho[ \t]+(?:-\w+[ \t]+)?["']?\w+:([^\n|]*?)["']?[ \t]*\|[ \t]*(?:sudo[ \t]+)?chpasswd""",
-    r"""\bchpasswd[ \t]*<<<[ \t]*["']?\w+:([^\s"']+)""",
+    rf"""{_PRINT}["']?\w+:([^\n|]*?)["']?[ \t]*\|[ \t]*(?:sudo[ \t]+)?chpasswd""",
+    r"""\bchpasswd[ \t]*<<(?:<[ \t]*["']?|[^<\n]+\n[ \t]*)\w+:([^\s"']+)""",
+    r"""(?:jdbc:oracle:\w+:|connect\w*=["']?)\w+/([^\s@"']+)@""",
+    r"""^"[\w.@-]+"[ \t]+"((?:md5|SCRAM-SHA-256\$)[^"\n]+)\"""",  # PgBouncer's auth_file
     r"(?<!\w)(\$(?:1|2[aby]|5|6|y|apr1)\$[\w./$=]{8,}|\{S?SHA\d*\}[\w+/=]+)",  # crypt(5), htpasswd(1)
     r"\b(AKIA[0-9A-Z]{16}|gh[pousr]_\w{30,}|glpat-[\w-]{20,}|xox[abp]-[\w-]{10,}|eyJ[\w-]{8,}\.[\w-]+\.[\w-]+)",
     r"//hooks\.slack\.com/services/([\w/]+)"))
@@ -124,8 +152,12 @@ def is_secret(name: str, value: str | None = None) -> bool:
         return is_no_file and bool(_SECRET_FILE_NAME.search(key))
     if value is None:
         return bool(_SECRET_NAME.search(key))
-    if not _may_be_secret(value) or (key == "token" and re.fullmatch(r"[\d.]+\s*[a-z]{0,4}", value)):  # Corosync's
+    is_timeout = key.endswith("token") and _QUANTITY.fullmatch(value)
+    is_reservation_key = key == "key" and _RESERVATION_KEY.fullmatch(value)
+    if is_timeout or is_reservation_key or not _may_be_secret(value):
         return False
+    if _QUALIFIED_NAME.search(key) and _LETTERS_AND_DIGITS.fullmatch(value):
+        return True
     if _AMBIGUOUS_NAME.fullmatch(key):
         return not _ORDINARY.fullmatch(value)
     return bool(_SECRET_NAME.search(key))
@@ -212,8 +244,9 @@ class Secrets:
             for variable, span in _assignments(text):
                 assigned.setdefault(variable, []).append((text, span))
             base = PurePosixPath(name).name
-            is_secret_file = base in secret_files or (not text.startswith("#!") and (
-                is_secret(base) or is_secret(base.rpartition(".")[0]) or re.fullmatch(r"\s*[^\s<]{12,}\s*", text)))
+            has_secret_name = is_secret(base) or is_secret(base.rpartition(".")[0])
+            is_one_key = _ONE_WORD.fullmatch(text) and not _PUBLIC_FILE.fullmatch(base)
+            is_secret_file = base in secret_files or (not text.startswith("#!") and (has_secret_name or is_one_key))
             spans = [*_named_spans(text), *_unnamed_spans(text, self._identifiers)]
             spans += [match.span(match.lastindex) for match in _SECRET_LINE.finditer(text)] if is_secret_file else []
             pending += [(text, span) for span in spans]
@@ -226,9 +259,12 @@ class Secrets:
             expands = shell[text] and text[start - 1:start] != "'"
             is_computed = _TEMPLATE.match(value) or (expands and value.startswith(("$(", "`")))
             if variable and (expands or variable[1] in variables or variable[1].isupper() or "{" in value):
-                pending += [(other, span) for other, span in assigned.pop(variable[1], [])
-                            if other[slice(*span)] not in self._identifiers]
-                pending += [(text, (start + variable.start(2), start + variable.end(2)))] if variable[2] else []
+                sources = [(other, span) for other, span in assigned.pop(variable[1], [])
+                           if other[slice(*span)] not in self._identifiers]
+                sources += [(text, (start + variable.start(2), start + variable.end(2)))] if variable[2] else []
+                is_setting = _AFTER_TOKEN.match(text, start) or variable[1].lower().endswith("port")
+                pending += [(other, span) for other, span in sources
+                            if not (is_setting and _QUANTITY.fullmatch(other, *span))]
             elif _may_be_secret(value) and not is_computed:
                 found.setdefault(text, []).append((start, end))
         return found
@@ -284,12 +320,13 @@ def _assignments(text: str) -> Iterator[tuple[str, Span]]:
 
 def _named_spans(text: str) -> Iterator[Span]:
     """Yield the secrets whose syntax leaves no doubt, even in the middle of a message."""
-    named = [*_assignments(text), *((match["name"], match.span("value")) for match in _ELEMENT.finditer(text))]
+    named = list(_assignments(text))
+    named += [(match["name"], match.span("value")) for pattern in _ELEMENTS for match in pattern.finditer(text)]
     named += [(match["name"], span) for match, span in _values_after(_OPTION, text) if match[0].startswith("--")]
     for tag in _TAG.finditer(text):
         pair = {match[1]: match.span(match.lastindex) for match in _ATTRIBUTE.finditer(text, *tag.span())}
-        if len(pair) == 2:
-            named.append((html.unescape(text[slice(*pair["name"])]), pair["value"]))
+        if "value" in pair:
+            named += [(html.unescape(text[slice(*pair[key])]), pair["value"]) for key in ("name", "key") if key in pair]
     for name, (start, end) in named:
         if is_secret(name, text[start:end]):
             yield from (line.span() for line in re.compile(r"[^\r\n]+").finditer(text, start, end))
@@ -301,7 +338,7 @@ def _unnamed_spans(text: str, identifiers: Collection[str]) -> Iterator[Span]:
     """Yield the secrets that are known by their position in a file."""
     for pattern in _PREFIXES:
         yield from (span for _, span in _values_after(pattern, text))
-    for pattern in (_OPTION, _ATTRIBUTE_UPDATE):
+    for pattern in (_OPTION, _ATTRIBUTE_UPDATE, *_NAMED_ARGUMENTS):
         yield from (span for match, span in _values_after(pattern, text)
                     if is_secret(match["name"], text[slice(*span)]))
     is_shell = bool(_IS_SHELL.search(text))

@@ -11,6 +11,7 @@ import pytest
 from fenceline.accept import tools
 from fenceline.accept.acceptance import write_report
 from fenceline.cli import main
+from fenceline.core.masking import Secrets
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
 from tests.accept.test_acceptance import run_folder
 from tests.accept.test_handed import CIB
@@ -22,7 +23,7 @@ NAMES = [
     "hexadecimal_kg", "token", "auth_token", "session_token", "client_secret", "applicationKey", "privatekey",
     "passphrase", "credentials", "incoming_password", "monpassword", "test_passwd", "replication_passwd",
     "erlang_cookie", "wsrep_sst_auth", "authkey", "psk", "bindpw", "db_pass", "MYSQL_PWD", "license-key", "key",
-    "pin", "secretAccessKey", "requirepass", "identity_file"]
+    "pin", "secretAccessKey", "requirepass", "identity_file", "apikey_prod", "token_prod", "pswd"]
 #: The secret is at {}.
 SERVICE_LINES = [
     "password = {}", "password={}", "  api_key: {}", '{{"token": "{}"}}', "mysql -uroot -p{} -e x",
@@ -113,6 +114,36 @@ def test_no_secret_is_in_any_output_or_in_a_file_outside_config(kind, tmp_path, 
     texts |= {"output": "".join(capsys.readouterr()), "tools": json.dumps(recorder.files, indent=0)}
     assert [(name, line) for name, text in texts.items() for line in text.splitlines()
             if MARK.lower() in line.lower()] == []
+
+
+@pytest.mark.parametrize("line", [
+    "pcs resource create a b password=$'{}'", "pcs resource create a b password='a'\\''{}'",
+    "cibsecret set db passwd {}", "<password><![CDATA[{}]]></password>", "<password>\n  {}\n</password>",
+    '<property name="password">{}</property>', '<add key="password" value="{}"/>', "password:\n  {}",
+    "password: |\n  {}", '"password" : "{}"', "define('DB_PASSWORD', '{}');", "rocommunity {} 10.0.0.0/8",
+    "com2sec ro default {}", "createUser u SHA {0} AES {0}x", "incominguser bob {}", "useradd -p '{}' a",
+    "htpasswd -b file user {}", "mysqladmin -u root password {}", "SUSEConnect -r {}",
+    "hdbuserstore SET K h:30013 SYSTEM {}", "printf 'hacluster:{}' | chpasswd", "passwd --stdin a <<< {}",
+    "printf '%s\\n' {} | passwd --stdin a", "chpasswd <<EOF\nhacluster:{}\nEOF", "proxy_set_header X-Api-Key {};",
+    'a b : PSK "{}"', '"bob" "md5{}"', "neighbor 10.0.0.1 password {}", "url=jdbc:oracle:thin:scott/{}@db:1521"])
+def test_a_secret_is_found_by_its_position(line):
+    text = f"# a file\n{line.format(secret(1))}\n"
+    assert MARK not in Secrets([("a.conf", text)]).substitute(text)
+
+
+@pytest.mark.parametrize(("name", "text"), [
+    ("a.sh", "T=10000\npcs cluster setup c a b totem token=$T"),
+    ("a.sh", 'COROSYNC_TOKEN=10000\npcs cluster setup c a b totem token="${COROSYNC_TOKEN:-5000}"'),
+    ("a.sh", "#!/bin/sh\nPGPORT=5432\npsql -U postgres -p $PGPORT"),
+    ("crm.txt", "primitive f stonith:fence_mpath params key=abcd0001"),
+    ("crm.txt", "primitive f Filesystem params options=credentials=/cluster/smb"),
+    ("site.conf", "ssl_certificate_key /data/ssl/web.key;\nssl_certificate_key web.key;"),
+    ("my.cnf", "[mysqld]\ndefault_password_lifetime=180\nvalidate_password.policy=MEDIUM"),
+    ("nsswitch.conf", "passwd: files systemd"), ("sbd", "SBD_DEVICE=/dev/disk/by-id/scsi-1"),
+    ("99-vip.conf", "net.ipv4.ip_nonlocal_bind=1"), ("nodes", "node1.example.com"), ("hostname", "database-node-1"),
+    ("index.html", "hello-from-node1"), ("a.yaml", "secret:\n  name: web")])
+def test_an_ordinary_setting_is_not_taken_for_a_secret(name, text):
+    assert Secrets([(name, f"{text}\n")]).substitute(f"{text}\n") == f"{text}\n"
 
 
 def test_no_secret_is_in_a_run_folder_or_in_allure_results(tmp_path):
