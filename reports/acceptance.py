@@ -10,7 +10,7 @@ from typing import Any
 
 from fenceline.judge import judge, load_run
 from fenceline.model.load import TopologyError
-from fenceline.model.run_folder import read_run_facts
+from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.reports.pages import render
 from fenceline.reports.tables import worst_failover
@@ -54,16 +54,16 @@ def read_row(folder: Path, shows: dict[str, list[dict[str, Any]]]) -> Row | None
     try:
         events, topology = load_run(folder)
         info = read_run_facts(folder)
+        with reporting_bad_events(folder):
+            judgement = judge(events, topology)
+            picture = "" if judgement.verdict is Verdict.PASS else timeline_svg(events, topology, judgement)
     except (OSError, ValueError, TopologyError):
         return None
-    judgement = judge(events, topology)
     name = str(info.get("scenario", folder.name))
     outage, plus_minus, is_over = _worst(judgement)
     redundancy = (judgement.figures.get("redundancy") or {}).get("restored_s")
-    bad = judgement.verdict is not Verdict.PASS
     return Row(name, judgement.verdict, judgement.reason, outage, plus_minus, is_over,
-               redundancy and (judgement.figures["redundancy"].get("seconds")), str(folder),
-               timeline_svg(events, topology, judgement) if bad else "",
+               redundancy and (judgement.figures["redundancy"].get("seconds")), str(folder), picture,
                tuple(shows.get(name, ())) if judgement.verdict is Verdict.FAIL else (), info.get("versions") or {},
                any(event.kind == "expect" and "outage" in event.data for event in events))
 

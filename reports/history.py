@@ -16,9 +16,11 @@ from typing import Any
 
 from fenceline.model.documents import parse_json
 from fenceline.model.run_folder import read_run_facts, read_run_file
+from fenceline.model.verdict import Verdict
 
 NAME = "history.sqlite"
 VIRTUAL = "virtual"  # the driver whose times are no host's
+_MAX_SECONDS = 1e10
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS run (
     id INTEGER PRIMARY KEY, folder TEXT NOT NULL UNIQUE, begun TEXT NOT NULL, scenario TEXT NOT NULL,
@@ -144,18 +146,30 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
         row = (str(folder), info["begun"], info["scenario"], info["origin"], info["topology"],
                hashlib.sha256(topology).hexdigest()[:16], info.get("driver_used") or info["driver"],
                info.get("host", ""), info["host_kernel"], json.dumps(info.get("versions") or {}, sort_keys=True),
-               info.get("seed"), str(verdict["verdict"]), str(verdict["reason"]),
-               float(figures["longest_outage_s"]), float(figures["longest_outage_plus_minus_s"]),
-               float(figures["seconds"]))
-        outages = [(number, outage["service"], outage["seconds"], outage["plus_minus"], outage["end_ns"] is not None,
-                    json.dumps([[phase["name"], phase["seconds"], phase["plus_minus"]] for phase in outage["phases"]]))
+               info.get("seed"), str(Verdict(verdict["verdict"])), str(verdict["reason"]),
+               _seconds(figures["longest_outage_s"]), _seconds(figures["longest_outage_plus_minus_s"]),
+               _seconds(figures["seconds"]))
+        outages = [(number, *_timed(outage, "service"), outage["end_ns"] is not None,
+                    json.dumps([_timed(phase, "name") for phase in outage["phases"]], ensure_ascii=False))
                    for number, outage in enumerate(verdict["outages"]) if not outage.get("healing")]
-    except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+        db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(outages, ensure_ascii=False)))  # can it be stored?
+    except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError) as error:
         raise NoRunFolder(f"{folder}: not a finished run: {error!r}") from error
     known = db.execute("DELETE FROM run WHERE folder = ?", (str(folder),)).rowcount
     made = db.execute(f"INSERT INTO run VALUES (NULL{', ?' * len(row)})", row)
     db.executemany("INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(made.lastrowid, *one) for one in outages])
     return not known
+
+
+def _seconds(value: Any) -> float:
+    if not abs(seconds := float(value)) <= _MAX_SECONDS:
+        raise ValueError(f"not a duration: {seconds}")
+    return seconds
+
+
+def _timed(item: dict[str, Any], name_key: str) -> tuple[str, float, float]:
+    """Return the name, the duration and the error bound of an outage or a phase."""
+    return str(item[name_key]), _seconds(item["seconds"]), _seconds(item["plus_minus"])
 
 
 def gather(db: sqlite3.Connection, base: Path | str) -> int:

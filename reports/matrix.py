@@ -13,7 +13,7 @@ from pathlib import Path
 from fenceline.judge import judge, load_run
 from fenceline.judge.promise import promises
 from fenceline.model.load import TopologyError
-from fenceline.model.run_folder import read_run_facts
+from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict
 
 TAG = "known_bad"
@@ -52,7 +52,8 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
             continue
         expects = any("break" in event.data for event in events if event.kind == "expect")
         plain = [event for event in events if not (event.kind == "expect" and "break" in event.data)]
-        judgement = judge(plain, topology)
+        with reporting_bad_events(folder):
+            judgement = judge(plain, topology)
         if judgement.verdict in (Verdict.BROKEN, Verdict.INVALID):
             continue
         key = (info.get("scenario", folder.name), topology.name)

@@ -15,7 +15,7 @@ from fenceline.chaos.disk import keep_within, trim
 from fenceline.chaos.draw import Repertoire
 from fenceline.chaos.fleet import Fleet
 from fenceline.chaos.guide import Guide
-from fenceline.chaos.ledger import Ledger
+from fenceline.chaos.ledger import EPISODES, Ledger
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
@@ -41,7 +41,6 @@ _MOST_GONE = 3
 _TICK_S = 15.0
 #: Held while episodes run, so that the last outcomes can be recorded on a disk that they have filled.
 _RESERVE_BYTES = 256 * 2**10
-EPISODES = "episodes"
 
 
 @dataclass

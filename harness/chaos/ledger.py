@@ -3,17 +3,26 @@
 
 from __future__ import annotations
 
+import os
 import sqlite3
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
 from pathlib import Path
+
+import yaml
 
 from fenceline.chaos.outcome import Outcome, outcome_of_json, outcome_to_json
 from fenceline.chaos.plan import Plan
+from fenceline.chaos.schedule import check_topology_path, parse_schedule
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
+from fenceline.core.paths import confined
+from fenceline.model.documents import parse_yaml
+from fenceline.reports.allure_html import RESULTS
 
 NAME = "campaign.sqlite"
+EPISODES = "episodes"
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS fact (name TEXT PRIMARY KEY, value TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS episode (
@@ -44,10 +53,15 @@ class Ledger:
     Raises:
         NoCampaign: the one that is there is of another plan, or the file is none.
         DiskFullError: If there is no space for the file.
+        UnsafePathError: If the campaign would write, or remove files, through a symbolic link out of ``folder``.
     """
 
     def __init__(self, folder: Path, plan: Plan) -> None:
-        self.path = folder / NAME
+        self.path = confined(folder, NAME)
+        confined(folder, RESULTS)
+        episodes = confined(folder, EPISODES)
+        for path in (*episodes.glob("*"), *episodes.glob("*/*")):
+            confined(episodes, path.relative_to(episodes))
         try:
             with reporting_full_disk(folder):
                 folder.mkdir(parents=True, exist_ok=True)
@@ -89,7 +103,37 @@ class Ledger:
         """Every episode, by its number."""
         for number, schedule, begun, outcome, seconds in self._db.execute(
                 "SELECT number, schedule, begun, outcome, seconds FROM episode ORDER BY number"):
-            yield Episode(number, schedule, begun, outcome_of_json(outcome) if outcome else None, seconds or 0.0)
+            yield Episode(number, schedule, begun, self._outcome(number, outcome) if outcome else None, seconds or 0.0)
+
+    def _outcome(self, number: int, text: str) -> Outcome:
+        """Return the saved outcome. Its run folder is inside this campaign, also if that was moved or is foreign."""
+        outcome = outcome_of_json(text)
+        place, run = self.path.parent / EPISODES / f"{number:05d}", Path(os.path.normpath(outcome.folder))
+        if not outcome.folder or place in (run, run.parent):
+            return outcome
+        return replace(outcome, folder=str(place if run.name in (place.name, "..") else place / run.name))
+
+    def check(self, own: Sequence[Path], planned: Sequence[str] = ()) -> None:
+        """Check the episodes of earlier sessions, which may be somebody else's.
+
+        Args:
+            own: The topology folders of the user's project.
+            planned: Topologies that the command has checked already.
+
+        Raises:
+            NoCampaign: If an episode is malformed.
+            ScheduleError: If its schedule is.
+            TopologyError: If its topology lies outside the folders that the user named.
+        """
+        try:
+            float(self._fact("spent"))
+            entries = [(parse_yaml(entry.schedule), datetime.fromisoformat(entry.begun)) for entry in self.entries()]
+        except (sqlite3.Error, yaml.YAMLError, ValueError, TypeError, AttributeError) as error:
+            raise NoCampaign(f"{self.path}: not a usable campaign: {error}") from error
+        schedules = [parse_schedule(raw, str(self.path)) for raw, _ in entries]
+        for schedule in {schedule.topology: schedule for schedule in schedules}.values():
+            if schedule.topology not in planned:
+                check_topology_path(schedule, self.path, own)
 
     def open_ones(self) -> list[Episode]:
         """Those that were begun and have no outcome: they are played first."""

@@ -13,7 +13,7 @@ from fenceline.faults import FAULTS
 from fenceline.judge.faultlog import FaultRecord, fault_records
 from fenceline.judge.history import build_history
 from fenceline.judge.verdict import load_run
-from fenceline.model.run_folder import read_run_facts
+from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 
 
 def schedule_of_run(folder: Path) -> Schedule:
@@ -37,14 +37,16 @@ def schedule_of_run(folder: Path) -> Schedule:
         raise ScheduleError(f"{folder}: its cluster never was ready: there is no course to play again")
     # what is healed from then on is not the scenario's doing: every run ends so
     end_ns = next((event.t_ns for event in events if event.kind == "healing"), events[-1].t_ns)
-    actions = tuple(_action(record, ready.t_ns, end_ns) for record in fault_records(build_history(events, topology))
-                    if record.name in FAULTS and record.injected_ns is not None)
+    with reporting_bad_events(folder):
+        actions = tuple(_action(record, ready.t_ns, end_ns) for record in fault_records(build_history(events, topology))
+                        if record.name in FAULTS and record.injected_ns is not None)
+        length_s = math.ceil((end_ns - ready.t_ns) / SECOND)
     if not actions:
         raise ScheduleError(f"{folder}: no fault was injected in it: there is nothing to play again")
     given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}
     return parse_schedule({
         **given, "service": ready.data.get("service"), "seed": facts.get("seed"),
-        "driver": facts.get("driver_used", facts.get("driver")), "length": math.ceil((end_ns - ready.t_ns) / SECOND),
+        "driver": facts.get("driver_used", facts.get("driver")), "length": length_s,
         "stays": True, "actions": actions}, str(folder))
 
 

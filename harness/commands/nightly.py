@@ -15,7 +15,7 @@ from fenceline.commands.cluster import end_as_by_ctrl_c, say
 from fenceline.core.disk_space import reporting_full_disk, require_space
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
-from fenceline.core.paths import replace_file
+from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, project_here
 
 if TYPE_CHECKING:
@@ -48,6 +48,7 @@ def nightly(args: argparse.Namespace) -> int:
     repertoire = _repertoires(plan, project)
     guide = _guide(plan, history, project) if plan.guided else None
     ledger = Ledger(folder, plan)
+    ledger.check(project.topologies)
     if args.scheduler:
         from fenceline.chaos.fleet import Fleet
         from fenceline.chaos.identity import identity
@@ -113,8 +114,9 @@ def confirm(folder: Path, plan: Plan, ledger: Ledger, crew: Crew, driver: str, t
     if not found:
         return
     own = ConfirmPlan(driver, plan.length, plan.disk, plan.hang)
-    place = folder / f"again-{driver}"
+    place = confined(folder, f"again-{driver}")
     played = Ledger(place, own)
+    played.check(project_here().topologies, [topology for topology, _ in found])
     schedules = to_play((schedule for schedule, _ in found.values()), driver, times,
                         [entry.schedule for entry in played.entries()])
     say(f"what was found is played again on {driver}: {len(schedules)} episodes")

@@ -24,6 +24,8 @@ class NoRun(FencelineError):
 def judge(args: argparse.Namespace) -> int:
     """Judges a saved run again."""
     from fenceline.judge import judge_folder, judgement_to_json
+    from fenceline.model.run_folder import reporting_bad_events
+    from fenceline.reports.untrusted import printable
 
     folder = run_folder(args.run_folder, runs_dir(args.runs_dir))
     try:
@@ -32,8 +34,9 @@ def judge(args: argparse.Namespace) -> int:
         raise NoRun(f"not an event log: {error}") from error
     except OSError as error:
         raise NoRun(f"{folder}: {error.filename or ''}: {error.strerror}") from error
-    text = judgement_to_json(judgement)
-    print(text if args.json else judgement_text(json.loads(text)))
+    with reporting_bad_events(folder):
+        text = judgement_to_json(judgement)
+        print(text if args.json else printable(judgement_text(json.loads(text))))
     _compare(folder, str(judgement.verdict))
     return EXIT[judgement.verdict]
 
@@ -57,7 +60,7 @@ def _compare(folder: Path, verdict: str) -> None:
         saved = parse_json(read_run_file(folder, "verdict.json"))["verdict"]
     except (OSError, ValueError, KeyError, TypeError):
         return
-    if saved != verdict:
+    if saved != verdict and isinstance(saved, str) and saved in EXIT:
         say(f"the saved verdict was {saved}: the judge has changed since, or the run went on")
 
 

@@ -13,6 +13,7 @@ from fenceline.commands.chaos import INTERRUPTED, PROMISE_BROKE, PROVEN_TOO_LITT
 from fenceline.commands.cluster import end_as_by_ctrl_c, say
 from fenceline.commands.faults import fault_class, parameters_of
 from fenceline.core.errors import HostError
+from fenceline.core.paths import replace_file
 from fenceline.core.project import Project, project_here
 from fenceline.faults.parameters import types_of
 
@@ -37,6 +38,7 @@ def sweep(args: argparse.Namespace) -> int:
     base = plan.base
     folder, history = base_of(project, args.output, f"sweep-{topology.name}"), project.runs.parent / NAME
     ledger = Ledger(folder, plan)
+    ledger.check(project.topologies, [base.topology])
     end_as_by_ctrl_c()
 
     def campaign(**more: Any) -> Sweep:
@@ -69,7 +71,7 @@ def sweep(args: argparse.Namespace) -> int:
 def _goes_on(folder: Path, ledger: Ledger) -> bool:
     """After Ctrl-C: says how the sweep in ``folder`` goes on; False where nothing had come to its end: then nothing
     is left of it."""
-    from fenceline.chaos.campaign import EPISODES
+    from fenceline.chaos.ledger import EPISODES
 
     if any(entry.outcome is not None for entry in ledger.entries()):
         say(f"interrupted: the same command with --output {folder} goes on where it was")
@@ -119,8 +121,7 @@ def _report(folder: Path, plan: SweepPlan, topology: Topology, found: list[Point
     from fenceline.model.verdict import Verdict
 
     for number, text in features_of(plan, cases, outcomes, topology):
-        path = folder / f"found-{number:05d}.feature"
-        path.write_text(text)
+        path = replace_file(folder / f"found-{number:05d}.feature", text)
         point = cases[number - 1][0]
         print(f"{outcomes[number].broken[0]}: {point.at:.6f} s, after {point.what}: {outcomes[number].reason}\n"
               f"    {outcomes[number].folder}\n    {path}")

@@ -21,7 +21,7 @@ from fenceline.judge.redundancy import redundancy
 from fenceline.judge.requests import requests_of
 from fenceline.model.event import Event
 from fenceline.model.load import load_run_topology
-from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_file
+from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_file, reporting_bad_events
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
 
@@ -160,5 +160,7 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
 
 
 def judge_folder(folder: Path | str) -> Judgement:
-    """The judgement of a saved run."""
-    return judge(*load_run(folder))
+    """The judgement of a saved run. Raises what ``load_run`` and ``reporting_bad_events`` raise."""
+    events, topology = load_run(folder)
+    with reporting_bad_events(folder):
+        return judge(events, topology)

@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 import errno
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
+from fenceline.core.errors import FencelineError
 from fenceline.core.paths import UnsafePathError, confined
 from fenceline.model.documents import MAX_DOCUMENT_BYTES, errors_text, parse_json, regular_file
 
 MAX_EVENT_LOG_BYTES = 2 * 2**30
+
+
+class BadEventError(FencelineError, ValueError):
+    """An event of a saved run has data that does not fit its kind."""
+
+    status = 2
 
 
 class _Given(BaseModel):
@@ -61,6 +70,21 @@ def read_run_file(folder: Path, name: str, max_bytes: int = MAX_DOCUMENT_BYTES) 
         OSError: If it is missing, leads out of the folder, is not a regular file, or is larger than ``max_bytes``.
     """
     return regular_file(run_file(folder, name), max_bytes).read_bytes()
+
+
+@contextmanager
+def reporting_bad_events(folder: Path | str) -> Iterator[None]:
+    """Wrap code that interprets the saved events of the run in ``folder``. Their data is not checked when it is read.
+
+    Raises:
+        BadEventError: If the block fails on a missing key, or on a value of the wrong type or size.
+    """
+    try:
+        yield
+    except (LookupError, TypeError, ValueError, AttributeError, ArithmeticError) as error:
+        raise BadEventError(f"{Path(folder) / 'events.jsonl'}: an event's data does not fit its kind "
+                            f"({repr(error)[:200]}): the log is damaged, or is from another version of Fenceline. "
+                            "If it is neither, report this with FENCELINE_DEBUG=1") from error
 
 
 def read_run_facts(folder: Path) -> dict[str, Any]:

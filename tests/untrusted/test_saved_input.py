@@ -10,10 +10,15 @@ import yaml
 
 from fenceline.chaos import stage
 from fenceline.chaos.feature import Found, feature_text
+from fenceline.chaos.ledger import Ledger
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.plan import load_plan
 from fenceline.chaos.schedule import Schedule, topology_of
 from fenceline.cli import main
 from fenceline.core.trust import ALLOW_EXECUTABLE
+from fenceline.model.event import Event
 from fenceline.model.load import TopologyError, load_topology
+from fenceline.model.verdict import Verdict
 from fenceline.observe.guests import parse_line
 from fenceline.reports.acceptance import read_row
 from fenceline.reports.html import write_run_page
@@ -178,6 +183,74 @@ def test_a_malformed_run_gets_a_message(name, text, tmp_path, capsys):
     for command in (replay(run), ("judge", str(run)), ("matrix", *runs), ("report", *runs)):
         main(command)
         assert "a mistake in Fenceline" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("kind", "data"), [
+    ("fault.begin", {"id": [], "params": 1}), ("fault.begin", {"id": 2, "fault": "stun", "targets": 1}),
+    ("reply", {"service": "web", "ok": True, "sent_ns": "x"})])
+def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys):
+    run = write_run(tmp_path / "runs/run")
+    with (run / "events.jsonl").open("a") as log:
+        log.write(Event(6 * 10**9, "scenario", None, kind, data).to_json() + "\n")
+    commands = [("judge", run), ("matrix", "--runs-dir", run.parent)]
+    for command in commands + [("chaos", "replay", run)] * (kind == "fault.begin"):
+        assert "events.jsonl: an event's data" in refusal(capsys, *command)
+    assert read_row(run, {}) is None
+
+
+@pytest.mark.parametrize(("old", "new"), [
+    ('"PASS"', '"GOOD"'), ('"service": "text"', '"service": []'), ('"name": "text"', '"name": null'),
+    ('"seconds": 1', '"seconds": "x"'), ('"seconds": 1', '"seconds": NaN'), ('"text"', '"\\ud800"')])
+def test_a_verdict_with_nonsense_data_does_not_spoil_the_history(old, new, tmp_path):
+    runs = tmp_path / "mail/runs"
+    write_run(runs / "good")
+    verdict = write_run(runs / "bad") / "verdict.json"
+    verdict.write_text(verdict.read_text().replace(old, new))
+    assert main(["report", "--runs-dir", str(runs)]) == 0
+
+
+def test_judge_prints_no_terminal_control_sequence_from_a_log(tmp_path, capsys):
+    main(["judge", str(write_run(tmp_path / "run", text="a\x1b]0;title\x07"))])
+    output = capsys.readouterr().out
+    assert "title" in output and "\x1b" not in output
+
+
+def write_campaign(folder, schedule="topology: web-iscsi\n"):
+    """Write a plan and a campaign with one open episode. Return the ledger and the command that resumes it."""
+    folder.mkdir()
+    plan = folder / "plan.yaml"
+    plan.write_text("topologies: [web-iscsi]\nguided: false\n")
+    ledger = Ledger(folder, load_plan(plan))
+    ledger.begin(0, schedule, "2026-01-01T00:00:00+00:00")
+    return ledger, ("chaos", "nightly", plan, "--output", folder)
+
+
+def test_a_resumed_campaign_reads_no_topology_outside_the_named_folders(tmp_path, host, capsys):
+    _, resume = write_campaign(tmp_path / "mail", f"topology: {write_topology(host / 'x.yaml')}\n")
+    assert "--allow-path" in refusal(capsys, *resume)
+
+
+@pytest.mark.parametrize("schedule", ["[", "[]", b"\xff"])
+def test_a_malformed_campaign_gets_a_message(schedule, tmp_path, capsys):
+    assert "campaign.sqlite" in refusal(capsys, *write_campaign(tmp_path / "mail", schedule)[1])
+
+
+@pytest.mark.parametrize("name", ["campaign.sqlite", "allure-results", "episodes", "episodes/00000",
+                                  "episodes/00000/run"])
+def test_a_resumed_campaign_follows_no_link_out_of_its_folder(name, tmp_path, host, capsys):
+    ledger, resume = write_campaign(tmp_path / "mail")
+    ledger.close()
+    link = tmp_path / "mail" / name
+    link.parent.mkdir(parents=True, exist_ok=True)
+    link.unlink(missing_ok=True)
+    link.symlink_to(host)
+    assert "symbolic link" in refusal(capsys, *resume)
+
+
+def test_the_run_folders_of_a_resumed_campaign_are_inside_it(tmp_path, host):
+    ledger, _ = write_campaign(tmp_path / "mail")
+    ledger.end(0, Outcome(Verdict.PASS, "", folder=str(host)), 1)
+    assert next(ledger.entries()).outcome.folder == str(tmp_path / "mail/episodes/00000/host")
 
 
 def test_a_deeply_nested_line_from_a_guest_is_noise():
