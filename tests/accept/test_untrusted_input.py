@@ -370,3 +370,39 @@ def test_no_string_of_a_case_reaches_the_host(case, seed, tmp_path, audit):
             return
         spoiled = [(name, number) for name, number in spoiled
                    if attempt == 0 or (f"{name}:{number}:" not in error and chance.random() < 0.5)]
+
+
+def strings_by_key():
+    """Return {key: (files of a case, file name, match)}: the first path or agent name after each ``key=`` or ``key:``.
+
+    An XML attribute's key includes its tag. The key of a path that stands alone is the first word of its line.
+    """
+    strings = {}
+    for case in sorted(CASES.iterdir()):
+        files = {str(path.relative_to(case)): path.read_text() for path in sorted(case.rglob("*"))
+                 if path.is_file() and path.name != "expected.yaml"}
+        for name, text in files.items():
+            for match in STRING.finditer(text):
+                before = text[:match.start()].rpartition("\n")[2]
+                key = re.search(r"""([\w-]+)(?:=["']?|:)$""", before)
+                is_path = match[0].startswith("/") and before.strip()
+                is_agent = key and re.search(r"""(<primitive .*=["']|(stonith|ocf|heartbeat|systemd|lsb):)$""", before)
+                if (is_agent or is_path) and not before.lstrip().startswith("#"):
+                    tag = re.findall(r"<\w+", before)[-1:] + re.findall(r'class="\w+"', before)
+                    strings.setdefault(" ".join([*tag, key[1] if key else before.split()[0]]), (files, name, match))
+    return strings
+
+
+STRINGS = strings_by_key()
+
+
+@pytest.mark.parametrize("key", STRINGS)
+def test_no_single_string_reaches_the_host(key, tmp_path, audit):
+    """The rest of the case stays valid. With many payloads at once, adopt refuses the input before it writes."""
+    write_input(tmp_path / "host", {"marker": HOST_TEXT})
+    files, name, match = STRINGS[key]
+    before, after = files[name][:match.start()], files[name][match.end():]
+    quote = '"' * before.endswith("=")
+    climb = (f"{match[0]}/" if match[0].startswith("/") else "") + PAYLOADS[0]
+    for number, payload in enumerate((climb, f"{match[0]};touch;")):
+        check_confined(files | {name: f"{before}{quote}{payload}{quote}{after}"}, tmp_path / str(number), audit)
