@@ -118,7 +118,8 @@ _PREFIXES = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
     r"^[ \t]*\d+[ \t]+(?i:sha1|md5|sha256|sha512)[ \t]+"))  # authkeys(5)
 #: The group is the secret.
 _PATTERNS = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
-    r"://[^/\s:@]*:([^/\s\"'<]+)@",
+    r"://[^/\s:@]*:(?!\d+/)([^\s\"'<]+)@", r"https?://([\w-]{16,})@", r"[?&](?:sig|signature)=([^&\s\"']+)",
+    r"\bcrm_resource\b[^\n]*?\s-v[ \t]+[\"']?([^\s\"']+)[\"']?[ \t]+-p[ \t]+\w*passw",
     r"^[\w.*/-]+:(?:\d+|\*):[\w.*-]+:[\w.*@-]+:(\S+)[ \t\r]*$",  # .pgpass
     rf"""{_PRINT}["']?\w+:([^\n|]*?)["']?[ \t]*\|[ \t]*(?:sudo[ \t]+)?chpasswd""",
     r"""\bchpasswd[ \t]*<<(?:<[ \t]*["']?|[^<\n]+\n[ \t]*)\w+:([^\s"']+)""",

@@ -125,7 +125,9 @@ def test_no_secret_is_in_any_output_or_in_a_file_outside_config(kind, tmp_path, 
     "htpasswd -b file user {}", "mysqladmin -u root password {}", "SUSEConnect -r {}",
     "hdbuserstore SET K h:30013 SYSTEM {}", "printf 'hacluster:{}' | chpasswd", "passwd --stdin a <<< {}",
     "printf '%s\\n' {} | passwd --stdin a", "chpasswd <<EOF\nhacluster:{}\nEOF", "proxy_set_header X-Api-Key {};",
-    'a b : PSK "{}"', '"bob" "md5{}"', "neighbor 10.0.0.1 password {}", "url=jdbc:oracle:thin:scott/{}@db:1521"])
+    'a b : PSK "{}"', '"bob" "md5{}"', "neighbor 10.0.0.1 password {}", "url=jdbc:oracle:thin:scott/{}@db:1521",
+    "git clone https://{}0123456789@host/a", "url=mysql://bob:a/{}@db/a", "url=https://host/a?sv=1&sig={}",
+    "crm_resource -r db -v {} -p password"])
 def test_a_secret_is_found_by_its_position(line):
     text = f"# a file\n{line.format(secret(1))}\n"
     assert MARK not in Secrets([("a.conf", text)]).substitute(text)

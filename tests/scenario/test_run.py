@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
+import os
 from types import SimpleNamespace
 
 import pytest
@@ -105,10 +105,10 @@ def test_what_fails_when_looking_back_costs_no_verdict(run):
 def test_a_verdict_that_can_not_be_written_is_a_verdict(run, monkeypatch):
     run.begin(logs.topology(), {})
 
-    def full(path, content):
-        path.write_text(content.decode()[:10])
+    def full(descriptor, mode):
+        os.write(descriptor, b'{"verdict"')
         raise OSError(28, "No space left on device")
-    monkeypatch.setattr(Path, "write_bytes", full)
+    monkeypatch.setattr(os, "fchmod", full)
     assert run.end().verdict is not Verdict.PASS
     assert not (run.folder / "verdict.json").exists()
 
