@@ -1,0 +1,103 @@
+"""Compare the current code with the regression corpus, or change the corpus."""
+
+from __future__ import annotations
+
+import argparse
+import difflib
+import json
+import lzma
+import shutil
+import sys
+import tempfile
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
+
+from tests.corpus import DATA, configurations, recording, runs
+
+VERDICTS, DIAGNOSTICS, OUTPUTS = DATA / "verdicts.txt", DATA / "diagnostics.txt", DATA / "outputs.json.xz"
+
+
+def current_results() -> dict[str, str]:
+    """Return what the current code gives for the corpus: the two summaries, and each output, by name."""
+    archives, fixtures = runs.archives(), configurations.fixtures()
+    print(f"judging {len(archives)} runs and converting {len(fixtures)} configurations", file=sys.stderr)
+    with ProcessPoolExecutor() as pool:
+        verdicts = dict(zip(archives, pool.map(runs.judged, archives.values()), strict=True))
+        conversions = dict(zip(fixtures, pool.map(configurations.converted, fixtures.values()), strict=True))
+    results = {VERDICTS.name: "".join(f"{name}: {line}\n" for name, line in verdicts.items()), DIAGNOSTICS.name: ""}
+    for name, (diagnostics, outputs) in conversions.items():
+        results[DIAGNOSTICS.name] += "".join(f"{name}: {line}\n" for line in diagnostics)
+        results |= {f"{name}: {output}": text for output, text in outputs.items()}
+    return results
+
+
+def check(_: argparse.Namespace) -> int:
+    """Print every difference between the current code's results and the saved ones."""
+    saved = json.loads(lzma.decompress(OUTPUTS.read_bytes()))
+    saved |= {path.name: path.read_text() for path in (VERDICTS, DIAGNOSTICS)}
+    current = current_results()
+    different = [name for name in current | saved if saved.get(name) != current.get(name)]
+    for name in different:
+        before, after = (results.get(name, "").splitlines() for results in (saved, current))
+        print(*difflib.unified_diff(before, after, f"saved {name}", f"current {name}", n=0, lineterm=""), sep="\n")
+    print(f"{len(different)} results differ. If you intended this: script/corpus update" if different
+          else "all results are identical")
+    return int(bool(different))
+
+
+def update(_: argparse.Namespace) -> int:
+    """Save the current code's results as the expected ones."""
+    results = current_results()
+    for path in (VERDICTS, DIAGNOSTICS):
+        path.write_text(results.pop(path.name))
+    OUTPUTS.write_bytes(lzma.compress(json.dumps(results).encode(), preset=9))
+    return 0
+
+
+def record(args: argparse.Namespace) -> int:
+    """Replace the saved runs with new ones from real clusters in virtual time. All groups take some hours."""
+    for group in [args.group] if args.group else [*recording.SCENARIOS, "chaos"]:
+        with tempfile.TemporaryDirectory() as scratch:
+            folder = Path(scratch, "runs")
+            if group == "chaos":
+                for topology in recording.TOPOLOGIES:
+                    recording.run_episodes(topology, folder)
+            else:
+                recording.run_scenarios(group, folder)
+            finished = sorted(folder.glob("*/verdict.json"))
+            if not finished:
+                sys.exit(f"no run of {group} reached a verdict; the corpus is unchanged")
+            shutil.rmtree(runs.RUNS / group, ignore_errors=True)
+            for verdict in finished:
+                runs.pack(verdict.parent, group)
+    return update(args)
+
+
+def traces(_: argparse.Namespace) -> int:
+    """Run the tour in virtual time and compare its trace hashes. They also depend on the guest's package versions."""
+    saved = {runs.trace_hash(runs.unpack(path)["events.jsonl"]) for path in (runs.RUNS / "tour").iterdir()}
+    with tempfile.TemporaryDirectory() as scratch:
+        recording.run_scenarios("tour", Path(scratch, "runs"))
+        current = {runs.trace_hash(path.read_text()): path.parent.name
+                   for path in sorted(Path(scratch).glob("runs/*/events.jsonl"))}
+    for trace, name in current.items():
+        print(f"{'identical' if trace in saved else 'DIFFERENT'} {trace[:12]} {name}")
+    return int(set(current) != saved)
+
+
+def main() -> int:
+    """Run the command on the command line."""
+    parser = argparse.ArgumentParser(prog="script/corpus", description=__doc__)
+    parser.set_defaults(command=check)
+    commands = parser.add_subparsers(title="commands (default: check)")
+    for command in (check, update, record, traces):
+        subparser = commands.add_parser(command.__name__, help=command.__doc__, description=command.__doc__)
+        subparser.set_defaults(command=command)
+        if command is record:
+            subparser.add_argument("--group", choices=[*recording.SCENARIOS, "chaos"], help="only this group of runs")
+    args = parser.parse_args()
+    return args.command(args)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

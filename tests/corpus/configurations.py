@@ -1,0 +1,62 @@
+"""What ``import``, ``adopt`` and the lint rules make of each configuration among the tests' fixtures."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import shutil
+import tempfile
+from pathlib import Path
+
+from fenceline.accept.budget import budget
+from fenceline.accept.finding import find
+from fenceline.accept.handed import hand_over
+from fenceline.accept.original import read_original
+from fenceline.cli import main
+from fenceline.core.errors import FencelineError
+from tests.corpus import ROOT
+
+_FIXTURE_FOLDERS = ("accept/cases", "accept/field", "importers/cases", "importers/data")
+
+
+def fixtures() -> dict[str, Path]:
+    """Return each fixture, a file or a folder of files, by name."""
+    return {f"{folder}/{path.name}": path for folder in _FIXTURE_FOLDERS
+            for path in sorted((ROOT / "tests" / folder).iterdir())}
+
+
+def converted(fixture: Path) -> tuple[list[str], dict[str, str]]:
+    """Run ``import``, ``adopt`` and the lint rules on ``fixture``.
+
+    Returns:
+        A line for each diagnostic, with its rule and locations. And the text of everything that the two commands
+        printed or wrote, by name.
+    """
+    with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
+        # An empty cache has no guest image, so the result does not depend on the installed crmsh and pcs.
+        os.environ["FENCELINE_CACHE"] = f"{scratch}/cache"
+        for path in fixture.iterdir() if fixture.is_dir() else [fixture]:
+            if path.name != "expected.yaml":
+                (shutil.copytree if path.is_dir() else shutil.copy)(path, path.name)
+        names = sorted(os.listdir())
+        outputs = {"import": _output("import", *names), "adopt": _output("adopt", *names, "--into", "project")}
+        outputs |= {str(path): path.read_text(errors="replace") for path in sorted(Path("project").rglob("*"))
+                    if path.is_file() and not path.is_relative_to("project/config")}
+        return _diagnostics(names), outputs
+
+
+def _output(*arguments: str) -> str:
+    printed = io.StringIO()
+    with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(printed):
+        status = main(arguments)
+    return f"{printed.getvalue()}exit status {status}\n"
+
+
+def _diagnostics(names: list[str]) -> list[str]:
+    try:
+        configuration = read_original(hand_over(names))
+        diagnostics = find(configuration, budget(configuration).total)
+    except FencelineError:
+        return ["refused"]
+    return [f"{diagnostic.rule} {' '.join(diagnostic.places)}" for diagnostic in diagnostics]

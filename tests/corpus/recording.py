@@ -1,0 +1,44 @@
+"""Runs the corpus's scenarios and chaos episodes in virtual time."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+from fenceline.chaos.draw import Repertoire
+from fenceline.chaos.profile import load_profile
+from fenceline.chaos.stage import on_stage
+from fenceline.core.project import project_here
+from fenceline.model.load import load_topology
+from tests.corpus import ROOT
+
+#: pytest's arguments for each group of scenarios. features/known_bad has the controls too.
+SCENARIOS = {"tour": ("features", "-m", "tour"), "known-bad": ("features/known_bad",)}
+TOPOLOGIES = sorted(path.stem for path in (ROOT / "topologies").glob("*.yaml"))
+_EPISODES = 13
+#: An episode of the two largest clusters takes many minutes.
+_FEWER_EPISODES = {"web-16": 1, "web-remote-30": 1}
+_EPISODE_LENGTH_S = 20
+
+
+def run_scenarios(group: str, folder: Path) -> None:
+    """Run the scenarios of ``group``, and leave their run folders in ``folder``."""
+    subprocess.run([sys.executable, "-m", "pytest", "-q", *SCENARIOS[group], "--fenceline-driver=virtual",
+                    "--fenceline-seed=1", f"--fenceline-runs-dir={folder}", f"--fenceline-history={folder}.sqlite"],
+                   cwd=ROOT, stdin=subprocess.DEVNULL, check=False)
+
+
+def run_episodes(name: str, folder: Path) -> None:
+    """Run episodes on the topology ``name``, and leave their run folders in ``folder``.
+
+    The cluster is reused from one episode to the next, which takes a fraction of the time.
+    """
+    repertoire = Repertoire(load_topology(name), load_profile("everything"), None, "everything")
+    first_seed = 1000 * (TOPOLOGIES.index(name) + 1)
+    schedules = (repertoire.draw(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100))
+    wanted = [schedule for schedule in schedules if schedule.actions][:_FEWER_EPISODES.get(name, _EPISODES)]
+    folder.mkdir(parents=True, exist_ok=True)
+    with on_stage(folder, project_here(), "virtual", None, None, lambda _: None, reuse_worlds=True) as stage:
+        for schedule in wanted:
+            print(f"{name}, seed {schedule.seed}: {stage.play(schedule, 'corpus').verdict}", flush=True)

@@ -1,0 +1,67 @@
+"""Saved runs: how they are packed into the corpus, and what the judge says about them."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import lzma
+import re
+import tempfile
+from pathlib import Path
+
+from fenceline.judge.verdict import judge_folder
+from fenceline.model.verdict import Verdict
+from tests.corpus import DATA
+
+RUNS = DATA / "runs"
+_FILES = ("run.json", "topology.yaml", "events.jsonl")
+#: The keys of run.json that describe the run. The others describe the host that it ran on.
+_FACTS = ("scenario", "topology", "seed", "driver", "traffic", "bursts", "versions")
+
+
+def archives() -> dict[str, Path]:
+    """Return the corpus's runs by name, such as ``tour/web-iscsi-heartbeat-cut``."""
+    return {f"{path.parent.name}/{path.name.removesuffix('.json.xz')}": path
+            for path in sorted(RUNS.glob("*/*.json.xz"))}
+
+
+def pack(run_folder: Path, group: str) -> Path:
+    """Add the run in ``run_folder`` to the folder ``group`` of the corpus, and return its archive."""
+    files = {name: (run_folder / name).read_text() for name in _FILES}
+    facts = {key: value for key, value in json.loads(files["run.json"]).items() if key in _FACTS}
+    files["run.json"] = json.dumps(facts)
+    title = f"seed {facts['seed']}" if group == "chaos" else facts["scenario"]
+    stem = re.sub(r"[^a-z0-9]+", "-", f"{facts['topology']} {title}".lower())[:90].strip("-")
+    path = RUNS / group / f"{stem}-{trace_hash(files['events.jsonl'])[:6]}.json.xz"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    text = json.dumps(files).replace(str(Path.cwd()), ".").replace(str(run_folder.parent), "runs")
+    path.write_bytes(lzma.compress(text.encode()))
+    return path
+
+
+def unpack(archive: Path) -> dict[str, str]:
+    """Return the text of each file of a run, by file name."""
+    return json.loads(lzma.decompress(archive.read_bytes()))
+
+
+def trace_hash(event_log: str) -> str:
+    """Return a hash of when each event happened, on which node, and of which kind it is.
+
+    Titles and messages are left out, so that rewording them does not change the hash.
+    """
+    events = map(json.loads, event_log.splitlines())
+    trace = [(event["t_ns"], event["node"], event["kind"]) for event in events]
+    return hashlib.sha256(json.dumps(trace).encode()).hexdigest()
+
+
+def judged(archive: Path) -> str:
+    """Judge a run, and return one line: the verdict, the checks that did not pass, and each outage."""
+    with tempfile.TemporaryDirectory() as folder:
+        for name, text in unpack(archive).items():
+            Path(folder, name).write_text(text)
+        judgement = judge_folder(folder)
+    passed = [result.check for result in judgement.findings if result.verdict is Verdict.PASS]
+    others = sorted(f"{result.check}: {result.verdict}" + (f" at {result.at_ns} ns" if result.at_ns else "")
+                    for result in judgement.findings if result.verdict is not Verdict.PASS)
+    outages = [f"{outage.service} down {outage.seconds:.3f} s" for outage in judgement.outages]
+    return "; ".join([str(judgement.verdict), f"{len(passed)} checks passed", *others, *outages])
