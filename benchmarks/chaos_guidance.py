@@ -22,7 +22,7 @@ from fenceline.chaos.guide import Guide
 from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.schedule import SERVES_NOW, Schedule
 from fenceline.model.load import load_topology
-from fenceline.reports.stats import bootstrap
+from fenceline.report.stats import bootstrap
 
 #: What a fail-over looks like: (state, s since the loss at which it begins).
 PHASES = (("detecting", 0.0), ("fencing", 1.2), ("taking over: filesystem", 2.2), ("taking over: vip", 3.6),

@@ -43,7 +43,7 @@ from fenceline.chaos.worker import worker_command
 from fenceline.commands.chaos import reap_dead
 from fenceline.commands.cluster import say
 from fenceline.model.load import load_changed
-from fenceline.reports.stats import bootstrap
+from fenceline.report.stats import bootstrap
 
 _AGENT = Path(__file__).with_name("planted.sh").read_text()
 DEFECTS = tuple(re.findall(r"strike ([a-z-]+)$", _AGENT, re.MULTILINE))

@@ -5,7 +5,7 @@
 A cluster of two nodes without fencing, so that it goes on after it fell apart, and so many percent of the packets on
 its heartbeat network dropped, one share after the other. Prints a row for each: packets, how often a knet link went
 down (corosync's own count), how often a node lost sight of the other, and after how many seconds first; beside it the
-chance that the model (harness/model/totem.py) gives to its being lost in that time.
+chance that the model (harness/fenceline/model/totem.py) gives to its being lost in that time.
 """
 
 from __future__ import annotations

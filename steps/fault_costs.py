@@ -89,7 +89,7 @@ _HEAD = """\
 
 Made by `python -m fenceline.steps.fault_costs page`; a test says when it is out of date.
 
-Every fault says what it takes away while it is in force, as a value over the topology (`harness/model/cost.py`):
+Every fault says what it takes away while it is in force, as a value over the topology (`harness/fenceline/model/cost.py`):
 nodes that are out, that are unfit to serve, that can't be fenced; links over which members don't hear each other; the
 quorum device; services whose disk or address is gone; and for how much longer things may take. That value is in the
 log, and the judge goes by it alone: from all that is in force together it finds the part of the cluster that should
@@ -111,7 +111,7 @@ go on. Here is what follows from each fault by itself, on the shipped topologies
 Where the seconds come from: a fencing by `fence_ipmilan` is five commands (status, off, status, on, status: counted
 at the virtual BMCs in a dozen runs), three where the action is off. A takeover is taken for 100 exchanges with its
 disk, one after the other, a check that writes for 20, a client's first answer for 5. Up to 1 % of lost packets
-excuses nothing, as Corosync bears it (`harness/model/totem.py`); a network that loses half is as good as cut.
+excuses nothing, as Corosync bears it (`harness/fenceline/model/totem.py`); a network that loses half is as good as cut.
 
 What is over by itself excuses nothing any more, whether or not anybody heals it: a fault of N seconds, a process that
 was killed and started again, and what was wrong in a machine that has started anew. A DRBD replica that is being

@@ -20,7 +20,7 @@ from fenceline.steps.words import networks, phrase, when
 @needs("quorum")
 @injects("packet-drop")
 def as_many_dropped_as_tolerated(scene: Scene, network: str) -> None:
-    """As harness/model/totem.py says, for 15 s."""
+    """As harness/fenceline/model/totem.py says, for 15 s."""
     share = Totem.of(scene.cluster.topology).tolerated(15)
     scene.say(f"  {100 * share:.1f} % of the packets")
     for name in networks(scene.cluster.topology, network):

@@ -23,7 +23,7 @@ from fenceline.faults.parameters import help_of, types_of
 from fenceline.lab import control
 from fenceline.model.load import find_topology, load_topology
 from fenceline.model.verdict import Verdict
-from fenceline.reports import history
+from fenceline.report import history
 from tests.fakecluster import ROOT
 
 

@@ -13,19 +13,19 @@ from tests.test_imports import MODULES, ROOT
 _ASKS = re.compile(r"\btime\.(monotonic|monotonic_ns|sleep|time|time_ns|perf_counter)\b|\bEvent\(\)\.wait\(")
 #: Who may, and why. Only ever shorter.
 ALLOWED = {
-    "harness/accept/standins.py": "scripts that are put into a guest",
-    "harness/core/clock.py": "it is the host's clock",
-    "harness/guest/agent.py": "runs in a guest",
-    "harness/daemons/virtual_machine/watch.py": "runs in a guest",
-    "harness/storage/drbd/watch.py": "runs in a guest",
-    "harness/stacks/heartbeat/membership.py": "runs in a guest",
-    "harness/stacks/keepalived/membership.py": "runs in a guest",
-    "harness/stacks/pacemaker/membership.py": "runs in a guest",
-    "harness/faults/agents.py": "a script that is put into a guest",
-    "harness/faults/clock.py": "scripts that are put into a guest",
-    "harness/host/info.py": "the age of files on the host",
-    "harness/machines/virtual/calendar.py": "whether a machine runs away is seen by the host's time",
-    "harness/machines/sockets.py": "the kernel stamps with the wall clock",
+    "harness/fenceline/accept/standins.py": "scripts that are put into a guest",
+    "harness/fenceline/core/clock.py": "it is the host's clock",
+    "harness/fenceline/guest/agent.py": "runs in a guest",
+    "harness/fenceline/daemons/virtual_machine/watch.py": "runs in a guest",
+    "harness/fenceline/storage/drbd/watch.py": "runs in a guest",
+    "harness/fenceline/stacks/heartbeat/membership.py": "runs in a guest",
+    "harness/fenceline/stacks/keepalived/membership.py": "runs in a guest",
+    "harness/fenceline/stacks/pacemaker/membership.py": "runs in a guest",
+    "harness/fenceline/faults/agents.py": "a script that is put into a guest",
+    "harness/fenceline/faults/clock.py": "scripts that are put into a guest",
+    "harness/fenceline/host/info.py": "the age of files on the host",
+    "harness/fenceline/machines/virtual/calendar.py": "whether a machine runs away is seen by the host's time",
+    "harness/fenceline/machines/sockets.py": "the kernel stamps with the wall clock",
 }
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-PARTS = {"harness": "fenceline", "steps": "fenceline.steps", "reports": "fenceline.reports"}
+PARTS = {"harness/fenceline": "fenceline", "steps": "fenceline.steps"}
 MODULES = {".".join([name, *path.relative_to(ROOT / folder).with_suffix("").parts]).removesuffix(".__init__"): path
            for folder, name in PARTS.items() for path in sorted((ROOT / folder).rglob("*.py"))}
 

@@ -18,7 +18,7 @@ from fenceline.model.storage import STORAGE, storage_kinds
 from tests.installed import write_metadata
 
 ROOT = Path(__file__).parents[1]
-FILES = sorted(path for part in ("harness", "steps", "reports") for path in (ROOT / part).rglob("*.py"))
+FILES = sorted(path for part in ("harness", "steps") for path in (ROOT / part).rglob("*.py"))
 
 
 def namings(text: str, kind: str) -> list[str]:
@@ -30,7 +30,7 @@ def namings(text: str, kind: str) -> list[str]:
 def test_nobody_outside_of_its_folder_names_a_stack(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if not name.startswith((f"harness/stacks/{kind}/", "harness/importers/")):
+        if not name.startswith((f"harness/fenceline/stacks/{kind}/", "harness/fenceline/importers/")):
             assert namings(path.read_text(), kind) == [], name
 
 
@@ -122,7 +122,7 @@ def test_a_stack_from_outside_is_a_module_and_an_entry_point(tmp_path):
 
 #: Who may name a driver of machines, and why. Only ever shorter.
 DRIVERS_ALLOWED = {
-    "harness/machines/virtual/build.py": "machines in virtual time are User-Mode Linux too: of the same sources",
+    "harness/fenceline/machines/virtual/build.py": "machines in virtual time are User-Mode Linux too: of the same sources",
     "reports/history.py": "a saved run has its driver's name, by which one knows whose times were no host's",
 }
 
@@ -136,7 +136,7 @@ def driver_namings(text: str, kind: str) -> list[str]:
 def test_nobody_outside_of_its_folder_names_a_driver(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if not name.startswith(f"harness/machines/{kind}/") and name not in DRIVERS_ALLOWED:
+        if not name.startswith(f"harness/fenceline/machines/{kind}/") and name not in DRIVERS_ALLOWED:
             assert driver_namings(path.read_text(), kind) == [], name
 
 
@@ -180,16 +180,16 @@ def test_an_importer_from_outside_is_a_module_and_an_entry_point(tmp_path):
 
 #: Who may name a kind of storage, and why. Only ever shorter.
 STORAGE_ALLOWED = {
-    "harness/accept/feature.py": "an adopted cluster is asked for what its DRBD must survive",
-    "harness/faults/disk.py": "faults of the disk behind a LUN",
-    "harness/faults/drbd.py": "faults of DRBD",
-    "harness/faults/nfs.py": "faults of the NFS server",
-    "harness/faults/reservation.py": "faults of a LUN's reservation",
-    "harness/faults/storage.py": "faults of the iSCSI session",
-    "harness/judge/oldlogs.py": "what faults cost in logs of before they said it themselves",
-    "harness/judge/behind.py": "which replica of DRBD is behind",
-    "harness/judge/replicas.py": "the promises that DRBD makes",
-    "harness/machines/virtual/kind.py": "what does not run in virtual time",
+    "harness/fenceline/accept/feature.py": "an adopted cluster is asked for what its DRBD must survive",
+    "harness/fenceline/faults/disk.py": "faults of the disk behind a LUN",
+    "harness/fenceline/faults/drbd.py": "faults of DRBD",
+    "harness/fenceline/faults/nfs.py": "faults of the NFS server",
+    "harness/fenceline/faults/reservation.py": "faults of a LUN's reservation",
+    "harness/fenceline/faults/storage.py": "faults of the iSCSI session",
+    "harness/fenceline/judge/oldlogs.py": "what faults cost in logs of before they said it themselves",
+    "harness/fenceline/judge/behind.py": "which replica of DRBD is behind",
+    "harness/fenceline/judge/replicas.py": "the promises that DRBD makes",
+    "harness/fenceline/machines/virtual/kind.py": "what does not run in virtual time",
 }
 
 
@@ -202,7 +202,7 @@ def storage_namings(text: str, kind: str) -> list[str]:
 def test_nobody_outside_of_its_folder_names_a_kind_of_storage(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if not name.startswith((f"harness/storage/{kind}/", "harness/importers/")) and name not in STORAGE_ALLOWED:
+        if not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/importers/")) and name not in STORAGE_ALLOWED:
             assert storage_namings(path.read_text(), kind) == [], name
 
 
@@ -302,7 +302,7 @@ def test_a_kind_of_storage_from_outside_is_a_module_and_an_entry_point(tmp_path)
 
 #: Who may name a daemon that is a kind of its own, and why. Only ever shorter.
 DAEMONS_ALLOWED = {
-    "harness/faults/spoilt.py": "a fault of nginx's configuration",
+    "harness/fenceline/faults/spoilt.py": "a fault of nginx's configuration",
 }
 
 
@@ -318,7 +318,7 @@ def test_nobody_outside_of_their_folder_names_a_daemon(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
         # what people's own files say is read there
-        if not name.startswith(("harness/daemons/", "harness/importers/", "harness/accept/")) and (
+        if not name.startswith(("harness/fenceline/daemons/", "harness/fenceline/importers/", "harness/fenceline/accept/")) and (
                 name not in DAEMONS_ALLOWED):
             assert daemon_namings(path.read_text(), kind) == [], name
 

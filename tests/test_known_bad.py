@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.judge.promise import PROMISES
-from fenceline.reports.matrix import matrix, matrix_text
+from fenceline.report.matrix import matrix, matrix_text
 
 CHECKOUT = Path(__file__).resolve().parents[1]
 LEAST_TWIN_RUNS = 10

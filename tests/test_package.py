@@ -21,10 +21,10 @@ from tests.scenario.test_plugin import CONFTEST
 
 CHECKOUT = Path(__file__).resolve().parents[1]
 #: What the wheel is made of, and where it is in it.
-PARTS = {"harness": "fenceline", "steps": "fenceline/steps", "reports": "fenceline/reports",
-         "topologies": "fenceline/topologies", "features": "fenceline/features"}
-#: What lies in those folders and is made by running, not written.
-MADE = shutil.ignore_patterns("__pycache__", "runs", "*.sqlite*", "*.html")
+PARTS = {"harness": "", "steps": "fenceline/steps/", "topologies": "fenceline/topologies/",
+         "features": "fenceline/features/"}
+#: Files that running leaves in those folders.
+MADE = shutil.ignore_patterns("__pycache__", "*.egg-info")
 FEATURE = """
 Feature: Mine
   @verdict-PASS
@@ -45,8 +45,8 @@ def wheel(tmp_path_factory) -> Path:
     """Built from a copy: what earlier builds left in the checkout would be in it too."""
     source, out = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("wheel")
     for part in PARTS:
-        shutil.copytree(CHECKOUT / part, source / part, ignore=MADE)
-    for name in ("pyproject.toml", "setup.py", "README.md", "LICENSE"):
+        shutil.copytree(CHECKOUT / part, source / part, symlinks=True, ignore=MADE)
+    for name in ("pyproject.toml", "README.md", "LICENSE"):
         shutil.copy(CHECKOUT / name, source)
     done = run(sys.executable, "-m", "pip", "wheel", "--no-deps", "--disable-pip-version-check", "-w", out, source,
                cwd=out)
@@ -89,9 +89,10 @@ def installed(home: Path) -> dict[Path, int]:
 def test_the_wheel_holds_every_part_and_nothing_else(wheel):
     names = {name for name in zipfile.ZipFile(wheel).namelist() if ".dist-info/" not in name}
     ours = subprocess.run(["git", "ls-files", *PARTS], cwd=CHECKOUT, capture_output=True, text=True, check=False).stdout
-    written = {PARTS[part] + "/" + rest for part, _, rest in (line.partition("/") for line in ours.splitlines())}
+    written = {PARTS[part] + rest for part, _, rest in (line.partition("/") for line in ours.splitlines())
+               if not (CHECKOUT / part / rest).is_symlink()}
     if not written:  # not in a clone
-        written = {f"{name}/{path.relative_to(CHECKOUT / part)}" for part, name in PARTS.items()
+        written = {f"{name}{path.relative_to(CHECKOUT / part)}" for part, name in PARTS.items()
                    for path in (CHECKOUT / part).rglob("*") if path.is_file() and "__pycache__" not in path.parts}
     assert written - names == set()
     assert {name for name in names if not name.startswith("fenceline/")} == set()

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Apache httpd that a declaration describes (harness/daemons/apache.yaml), its site on an iSCSI disk.
+# Apache httpd that a declaration describes (harness/fenceline/daemons/apache.yaml), its site on an iSCSI disk.
 name: apache-iscsi
 description: Two nodes and a storage host; Apache httpd on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# PostgreSQL that a declaration describes (harness/daemons/postgresql.yaml), its data on an iSCSI disk.
+# PostgreSQL that a declaration describes (harness/fenceline/daemons/postgresql.yaml), its data on an iSCSI disk.
 name: pgsql-iscsi
 description: Two nodes and a storage host; PostgreSQL on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# A container of Podman that a declaration describes (harness/daemons/podman.yaml), its pages on an iSCSI disk.
+# A container of Podman that a declaration describes (harness/fenceline/daemons/podman.yaml), its pages on an iSCSI disk.
 name: podman-iscsi
 description: Two nodes and a storage host; a container of Podman on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -1,6 +1,6 @@
 Feature: Packet loss on the heartbeat network
   Totem repeats what is lost. Below what it tolerates nothing may happen; above it the cluster must act safely. How much
-  it tolerates follows from its own figures (harness/model/totem.py): about 1 % with a token of 1 s.
+  it tolerates follows from its own figures (harness/fenceline/model/totem.py): about 1 % with a token of 1 s.
 
   Scenario: Packet drop that the cluster tolerates
     Given the topology "web-iscsi" is up and "web" is answering

@@ -18,7 +18,7 @@ from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology
 from fenceline.model.verdict import Verdict
-from fenceline.reports.acceptance import Row, sentence
+from fenceline.report.acceptance import Row, sentence
 from tests.accept.clusters import CLEAN
 from tests.clocks import eventually
 from tests.reports import sample

@@ -27,7 +27,7 @@ from fenceline.model.verdict import Verdict
 from tests.clocks import PATIENCE
 from tests.fakecluster import ROOT
 
-pytest.importorskip("distributed", reason="fenceline[fleet] is not installed")
+pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
 
 from fenceline.chaos import fleet as fleet_module  # noqa: E402
 from fenceline.chaos.fleet import CLUSTER, Fleet, difference, packed, unpack  # noqa: E402

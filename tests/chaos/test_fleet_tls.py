@@ -23,7 +23,7 @@ from tests.clocks import PATIENCE
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, session
 
-psutil = pytest.importorskip("psutil", reason="fenceline[fleet] is not installed")
+psutil = pytest.importorskip("psutil", reason="pytest-fenceline[fleet] is not installed")
 
 #: `fenceline` on a host that has no guest image and no kernel.
 _FENCELINE = """

@@ -118,7 +118,7 @@ def passed_runs(disk: SmallDisk) -> list[str]:
     ("the disk fills", ["first"]),
     ("the disk is full for a moment", ["first"]),
     ("the disk fills before fenceline.scenario.run.judgement_to_json", ["first"]),
-    ("the disk fills before fenceline.reports.history.record_run", ["first", "second"]),
+    ("the disk fills before fenceline.report.history.record_run", ["first", "second"]),
 ])
 def test_a_session_stops_and_only_runs_with_evidence_pass(disk, tmp_path, step, passed):
     status, output = pytest_on(disk, step)
@@ -128,7 +128,7 @@ def test_a_session_stops_and_only_runs_with_evidence_pass(disk, tmp_path, step, 
 
 
 def test_the_files_of_other_plugins_may_be_on_the_full_disk(disk):
-    status, output = pytest_on(disk, "the disk fills before fenceline.reports.history.record_run",
+    status, output = pytest_on(disk, "the disk fills before fenceline.report.history.record_run",
                                f"--alluredir={disk.path / 'allure'}",
                                f"--junitxml={disk.path / 'junit.xml'}", f"-ocache_dir={disk.path / 'cache'}")
     assert status == 1 and MESSAGE in output and "2 passed" in output, output

@@ -14,7 +14,7 @@ from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.schedule import dump_schedule
 from fenceline.model.verdict import Verdict
-from fenceline.reports.coverage import coverage_svg, coverage_text
+from fenceline.report.coverage import coverage_svg, coverage_text
 
 STEADY, FENCING = Hit("steady", "stun", "serves"), Hit("fencing", "stun", "serves")
 

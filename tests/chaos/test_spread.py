@@ -13,7 +13,7 @@ import pytest
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, session
 
-pytest.importorskip("distributed", reason="fenceline[fleet] is not installed")
+pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
 
 from fenceline.chaos.spread import TOGETHER, texts_of  # noqa: E402
 

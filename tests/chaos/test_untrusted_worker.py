@@ -26,8 +26,8 @@ from fenceline.chaos.spread import pack_project
 from fenceline.chaos.worker_answer import receive
 from fenceline.commands.nightly import write_night
 from fenceline.model.verdict import Verdict
-from fenceline.reports.coverage import coverage_svg
-from fenceline.reports.untrusted import import_allure_results, safe_svg
+from fenceline.report.coverage import coverage_svg
+from fenceline.report.untrusted import import_allure_results, safe_svg
 from tests.chaos.test_campaign import PLAN, repertoire
 from tests.chaos.test_hypervisor import PASSES, uri  # noqa: F401
 from tests.scenario.test_plugin import CONFTEST, session
@@ -123,7 +123,7 @@ def test_a_worker_cannot_name_a_folder_outside_of_its_episode(folder, tmp_path):
 
 
 def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports(tmp_path, monkeypatch):
-    distributed = pytest.importorskip("distributed", reason="fenceline[fleet] is not installed")
+    distributed = pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
     good = archive_of(file("run/timeline.svg", HOSTILE_SVG))
     answers = [{"outcome": outcome(), "folder": archive_of(file("../marker"))}, {"outcome": outcome(), "folder": "?"},
                {"outcome": "[", "folder": good}, None, {"outcome": 1, "folder": good},

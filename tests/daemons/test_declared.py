@@ -14,7 +14,7 @@ from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import make_key
 from fenceline.model.damage import services_on
 from fenceline.model.load import load_topology, parse_topology
-from fenceline.reports.lanes import watched
+from fenceline.report.lanes import watched
 from tests.model.sample import raw
 from tests.stacks.test_cib import changed, cib, pairs, primitive
 

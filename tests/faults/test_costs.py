@@ -123,7 +123,7 @@ def test_the_judge_knows_no_fault_by_its_name():
     """But for the table of old logs. What a machine or its fencing device did, and how a member is, has a few words of
     its own."""
     acts = {"panic", "reboot", "reset", "standby", "maintenance"}
-    judge = Path(__file__).parents[2] / "harness" / "judge"
+    judge = Path(__file__).parents[2] / "harness" / "fenceline" / "judge"
     known = [f"{path.name}:{node.lineno}: {node.value}" for path in sorted(judge.glob("*.py"))
              if path.name != "oldlogs.py" for node in ast.walk(ast.parse(path.read_text()))
              if isinstance(node, ast.Constant) and node.value in FAULTS.keys() - acts]

@@ -22,7 +22,7 @@ from fenceline.observe.loop import ObserverLoop
 from tests.clocks import PATIENCE, eventually
 from tests.judge import logs
 
-DAEMON = Path(__file__).parents[2] / "harness" / "guest" / "ledger.py"
+DAEMON = Path(__file__).parents[2] / "harness" / "fenceline" / "guest" / "ledger.py"
 
 
 class _Host:

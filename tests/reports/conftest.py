@@ -20,7 +20,7 @@ import os, pathlib, pytest, allure
 from pytest_bdd import given, when, then, parsers
 from fenceline.core.errors import MachineError
 from fenceline.model.verdict import Finding, Judgement, Verdict
-from fenceline.reports.allure_bridge import AllureBridge, attach_run
+from fenceline.report.allure_bridge import AllureBridge, attach_run
 
 def pytest_addoption(parser):
     parser.addoption("--fenceline-driver", default="uml")

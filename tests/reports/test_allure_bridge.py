@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from fenceline.model.verdict import Finding, Judgement, Verdict
-from fenceline.reports.allure_bridge import attach_run, severity_of
+from fenceline.report.allure_bridge import attach_run, severity_of
 
 
 def labels(result: dict[str, Any], name: str) -> list[str]:

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from fenceline.cli import main
-from fenceline.reports import history
-from fenceline.reports.compare import compare, comparison_text
-from fenceline.reports.history_page import history_page
+from fenceline.report import history
+from fenceline.report.compare import compare, comparison_text
+from fenceline.report.history_page import history_page
 
 
 def make_run(base, number, seconds=4.0, verdict="PASS", scenario="Power-off", plus_minus=0.03, topology="web",

@@ -10,8 +10,8 @@ from urllib.parse import unquote
 import pytest
 
 from fenceline.accept import acceptance
-from fenceline.reports.history_page import history_page
-from fenceline.reports.html import write_run_page
+from fenceline.report.history_page import history_page
+from fenceline.report.html import write_run_page
 from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
 from tests.reports import sample
 from tests.reports.test_history import OLD, make_runs

@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.cli import main
 from fenceline.model.load import dump_topology
-from fenceline.reports.matrix import matrix, matrix_text
+from fenceline.report.matrix import matrix, matrix_text
 from tests.judge.logs import B, Log, green
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.reports.stats import bootstrap, cliffs_delta, distribution, percentile, rank_test
+from fenceline.report.stats import bootstrap, cliffs_delta, distribution, percentile, rank_test
 
 
 def test_percentile():

@@ -9,8 +9,8 @@ from html.parser import HTMLParser
 import pytest
 
 from fenceline.model.verdict import Finding, Judgement, Outage, Phase, Verdict
-from fenceline.reports.pages import findings_html, phases_html
-from fenceline.reports.tables import (
+from fenceline.report.pages import findings_html, phases_html
+from fenceline.report.tables import (
     closing_text,
     findings_table_text,
     headline,
@@ -130,7 +130,7 @@ def test_long_reasons_are_wrapped_below_each_other():
 
 
 def test_a_line_an_outage_names_the_phases_that_took_time_and_counts_what_it_leaves_out():
-    from fenceline.reports.tables import outages_text
+    from fenceline.report.tables import outages_text
     outages = tuple(Outage("web", 0, 1, seconds, 0.02, (Phase("detect", seconds, 0.02), Phase("fence", 0.0, 0.0)),
                            "rs-01", "rs-02") for seconds in (3.0, 1.0, 2.0))
     text = outages_text(Judgement(Verdict.PASS, (), outages), most=2)
@@ -169,7 +169,7 @@ def test_how_the_scenario_ended(figures, text):
 
 
 def test_what_clients_behind_a_router_lost_stands_beside_what_the_others_lost():
-    from fenceline.reports.tables import outages_text
+    from fenceline.report.tables import outages_text
     figures = {"routed_outages": [
         {"service": "web", "start_s": 10.0, "seconds": 14.98, "plus_minus": 0.31, "is_over": True},
         {"service": "<b>", "start_s": 40.0, "seconds": 60.0, "plus_minus": 0.25, "is_over": False}]}

@@ -11,10 +11,10 @@ import pytest
 
 from fenceline.judge.outages import PHASES
 from fenceline.model.verdict import Finding, Judgement, Phase, Verdict
-from fenceline.reports import lanes, palette, timeline
-from fenceline.reports.frame import LEFT, RIGHT_EDGE, WIDTH, Frame
-from fenceline.reports.svg import clean, fit, text_width, wrap
-from fenceline.reports.timeline import timeline_png, timeline_svg
+from fenceline.report import lanes, palette, timeline
+from fenceline.report.frame import LEFT, RIGHT_EDGE, WIDTH, Frame
+from fenceline.report.svg import clean, fit, text_width, wrap
+from fenceline.report.timeline import timeline_png, timeline_svg
 from tests.reports import sample
 from tests.reports.sample import SECOND, at, event
 

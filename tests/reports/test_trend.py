@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from fenceline.reports.trend import LEAST, Sample, trend
+from fenceline.report.trend import LEAST, Sample, trend
 
 
 def test_what_grows_is_found_with_its_slope_in_spite_of_an_outlier():

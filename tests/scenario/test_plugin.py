@@ -23,7 +23,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 CONFTEST = """
 import json, pathlib, pytest
 from pytest_bdd import given, then, when, parsers
-import fenceline.reports.timeline, fenceline.scenario.closing, fenceline.scenario.pool, fenceline.scenario.run
+import fenceline.report.timeline, fenceline.scenario.closing, fenceline.scenario.pool, fenceline.scenario.run
 from fenceline.core.errors import ClusterError, FaultError, HostError
 from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
 from tests.clocks import World
@@ -56,7 +56,7 @@ fenceline.scenario.pool.Cluster = make
 fenceline.scenario.pool.make_clock = lambda *_: World()
 fenceline.scenario.run.judge = fenceline.scenario.closing.judge = judge
 fenceline.scenario.closing.configurations = lambda cluster: {}
-fenceline.reports.timeline._can_write_text = lambda: False  # no PNG, which takes longer than all the rest
+fenceline.report.timeline._can_write_text = lambda: False  # no PNG, which takes longer than all the rest
 
 @pytest.fixture
 def bad_fixture():

@@ -1,0 +1,103 @@
+"""What an episode came to, as it is told from process to process."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from pydantic import TypeAdapter, ValidationError
+
+from fenceline.model.verdict import Verdict
+from fenceline.report.untrusted import printable
+
+_MAX_JSON_BYTES = 2**20
+_MAX_SECONDS = 1e9
+_MAX_FAILOVERS = 10_000
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """What an episode came to. ``broken`` are the promises that broke; ``hits`` the (state, fault,
+    role, what else was in force, joined by +) that were hit;
+    ``course`` the states that the cluster went through; ``state`` what it was doing when the first promise broke, and
+    ``faults`` what was in force then; ``seconds`` all that it took, the cluster's coming up too."""
+
+    verdict: Verdict
+    reason: str
+    broken: tuple[str, ...] = ()
+    folder: str = ""
+    confirmed: int = 0
+    hits: tuple[tuple[str, str, str, str], ...] = ()
+    course: tuple[str, ...] = ()
+    failovers_s: tuple[float, ...] = ()
+    redundancy_s: float | None = None
+    seconds: float = 0.0
+    state: str = ""
+    faults: tuple[str, ...] = ()
+
+    @property
+    def kind(self) -> str:
+        """Of what kind a finding is: the promise, the state and the faults; failures of one kind are one finding."""
+        return " | ".join(filter(None, (self.broken[0] if self.broken else "", self.state, " + ".join(self.faults))))
+
+    @property
+    def failed(self) -> bool:
+        """Whether a promise broke."""
+        return self.verdict is Verdict.FAIL
+
+
+class InterruptedAfterVerdict(KeyboardInterrupt):
+    """Ctrl-C came when an episode had its ``outcome`` already. The caller records the outcome, then stops."""
+
+    def __init__(self, outcome: Outcome) -> None:
+        super().__init__()
+        self.outcome = outcome
+
+
+def outcome_to_json(outcome: Outcome) -> str:
+    """``outcome`` as one line of JSON."""
+    return json.dumps(outcome.__dict__ | {"verdict": str(outcome.verdict)})
+
+
+def outcome_of_json(text: str) -> Outcome:
+    """What ``outcome_to_json`` wrote.
+
+    Raises:
+        ValueError: it is none.
+    """
+    raw = json.loads(text)
+    try:
+        return Outcome(**{**raw, "verdict": Verdict(raw["verdict"]), "broken": tuple(raw["broken"]),
+                          "hits": tuple(tuple(hit) for hit in raw["hits"]), "course": tuple(raw["course"]),
+                          "failovers_s": tuple(raw["failovers_s"]), "faults": tuple(raw["faults"])})
+    except (KeyError, TypeError) as error:
+        raise ValueError(f"not an outcome: {error!r}") from error
+
+
+def checked_outcome(text: str, place: Path) -> Outcome:
+    """Return the outcome that a worker reported as ``text``. A malformed one is BROKEN.
+
+    Args:
+        text: JSON from ``outcome_to_json``, untrusted.
+        place: The episode's folder on this host. The outcome's run folder is taken to be inside it.
+    """
+    malformed = Outcome(Verdict.BROKEN, "the worker's outcome is malformed", folder=str(place))
+    if len(text) > _MAX_JSON_BYTES:
+        return malformed
+    try:
+        outcome = _OUTCOME.validate_json(text, strict=True)
+    except ValidationError:
+        return malformed
+    times_s = (outcome.seconds, outcome.redundancy_s or 0.0, *outcome.failovers_s)
+    names = (*outcome.broken, *outcome.course, *outcome.faults, outcome.state,
+             *(name for hit in outcome.hits for name in hit))
+    if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
+        return malformed
+    if (outcome.failed and not outcome.broken) or len(outcome.failovers_s) > _MAX_FAILOVERS:
+        return malformed
+    run_folders = (path for path in place.glob("*") if path.name == Path(outcome.folder).name and path.is_dir())
+    return replace(outcome, reason=printable(outcome.reason), folder=outcome.folder and str(next(run_folders, place)))
+
+
+_OUTCOME = TypeAdapter(Outcome)

@@ -1,0 +1,75 @@
+"""The answer of a worker on another host. It is untrusted: a bad one costs its own job and nothing else."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from pathlib import Path
+
+from fenceline.chaos.archive import BadArchiveError, unpack
+from fenceline.chaos.crew import News, Order
+from fenceline.core.disk_space import reporting_full_disk
+from fenceline.core.paths import replace_file
+from fenceline.report.untrusted import printable, safe_svg
+
+#: The ``origin`` of a job that runs scenarios, as opposed to an episode.
+PYTEST_ORIGIN = "pytest"
+#: Names of files that neither a browser nor pytest runs. pytest collects test*.txt as doctests.
+_DATA_FILE = re.compile(r"[^.]*|.*\.(jsonl?|yaml|log|csv|png|pcap\d*)|(?!test).*\.txt")
+
+
+def failure(order: Order, reason: str) -> News:
+    """Return the message that ``order`` has no result. Unlike a crash of a local worker, it never ends a campaign."""
+    return News(0, order.number, say=printable(reason[:2000]), gone=True, hung=True)
+
+
+def receive(answer: object, order: Order) -> News:
+    """Unpack a worker's ``answer`` into ``order.folder`` and return its outcome, as text that is still unchecked.
+
+    Args:
+        answer: ``{"outcome": TEXT, "folder": ARCHIVE}``, or ``{"error": TEXT}``. Anything else is a ``failure``.
+        order: The job that was answered.
+
+    Raises:
+        DiskFullError: If this host has no space for the folder.
+    """
+    match answer:
+        case {"error": str(reason)}:
+            return failure(order, reason)
+        case {"outcome": str(outcome), "folder": str(archive)} if outcome:
+            try:
+                with reporting_full_disk(order.folder):
+                    unpack(archive, order.folder)
+                    _disarm(order.folder, has_allure_results=order.origin == PYTEST_ORIGIN)
+            except (BadArchiveError, OSError) as error:
+                return failure(order, f"what came back can't be kept: {error}")
+            return News(0, order.number, outcome=outcome)
+    return failure(order, "the worker's answer is malformed")
+
+
+def _disarm(folder: Path, has_allure_results: bool) -> None:
+    """Leave only data in ``folder``: it lies inside the user's project, and reports link to it.
+
+    Allure's results are left to ``import_allure_results``.
+    """
+    for path in sorted(folder.rglob("*")):
+        if not path.is_file() or (has_allure_results and path.parent == folder / "allure"):
+            continue
+        if path.suffix == ".svg":
+            picture = safe_svg(path)
+            path.unlink()
+            replace_file(path, picture)
+        elif not _DATA_FILE.fullmatch(path.name):
+            # the name may be too long for a further ending, or the new name may be taken
+            with contextlib.suppress(OSError):
+                path.rename(f"{path}.untrusted")
+            path.unlink(missing_ok=True)
+
+
+def redraw_page(run_folder: Path) -> None:
+    """Replace the page that a worker sent in ``run_folder`` with one that is drawn here from the event log."""
+    from fenceline.report.html import PAGE, write_run_page
+
+    with contextlib.suppress(Exception):  # any malformed log: the run then has no page
+        (run_folder / f"{PAGE}.untrusted").unlink()
+        write_run_page(run_folder)

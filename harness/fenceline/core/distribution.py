@@ -1,0 +1,4 @@
+"""The name under which pip installs Fenceline."""
+
+#: Another project owns the name "fenceline" on PyPI.
+DISTRIBUTION = "pytest-fenceline"
