@@ -35,8 +35,8 @@ from fenceline.chaos.profile import family, load_profile
 from fenceline.chaos.retold import schedule_of_run
 from fenceline.chaos.schedule import Action, Schedule, ScheduleError, dump_schedule, parse_schedule, topology_of
 from fenceline.chaos.worker import worker_command
-from fenceline.commands.chaos import reap_dead
-from fenceline.commands.cluster import say
+from fenceline.cli.commands.chaos import reap_dead
+from fenceline.cli.commands.cluster import say
 from fenceline.core.project import project_here
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import drawn

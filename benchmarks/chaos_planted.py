@@ -40,8 +40,8 @@ from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import Profile
 from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule
 from fenceline.chaos.worker import worker_command
-from fenceline.commands.chaos import reap_dead
-from fenceline.commands.cluster import say
+from fenceline.cli.commands.chaos import reap_dead
+from fenceline.cli.commands.cluster import say
 from fenceline.model.load import load_changed
 from fenceline.report.stats import bootstrap
 

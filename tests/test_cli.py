@@ -15,8 +15,8 @@ from fenceline import cli
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import parse_schedule, topology_of
 from fenceline.cli import main, make_parser
-from fenceline.commands import chaos
-from fenceline.commands import faults as fault_commands
+from fenceline.cli.commands import chaos
+from fenceline.cli.commands import faults as fault_commands
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import help_of, types_of
@@ -193,7 +193,7 @@ def test_every_command_leads_to_a_function(words):
             "cp": ["n:/a", "b"], "step": ["1s"], "note": ["begin", "n"]}
     args = make_parser().parse_args([*words, *rest.get(" ".join(words), rest.get(words[-1], []))])
     cell = dict(zip(args.run.__code__.co_freevars, args.run.__closure__, strict=True))
-    module = __import__(f"fenceline.commands.{cell['module'].cell_contents}", fromlist=["x"])
+    module = __import__(f"fenceline.cli.commands.{cell['module'].cell_contents}", fromlist=["x"])
     assert callable(getattr(module, cell["function"].cell_contents))
 
 

@@ -30,7 +30,7 @@ def namings(text: str, kind: str) -> list[str]:
 def test_nobody_outside_of_its_folder_names_a_stack(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if not name.startswith((f"harness/fenceline/stacks/{kind}/", "harness/fenceline/importers/")):
+        if not name.startswith((f"harness/fenceline/stacks/{kind}/", "harness/fenceline/config/convert/")):
             assert namings(path.read_text(), kind) == [], name
 
 
@@ -154,7 +154,7 @@ def test_whoever_is_allowed_to_name_a_driver_still_needs_it():
 
 IMPORTER = '''
 import re
-from fenceline.importers.kinds import FileKind, file_kind
+from fenceline.config.convert.kinds import FileKind, file_kind
 
 def read(draft, files):
     source = files["coffee.conf"][0]
@@ -168,8 +168,8 @@ file_kind(FileKind(name="coffee.conf", order=500, words=re.compile("^drinker", r
 '''
 IMPORT = '''
 import json
-from fenceline.importers.combine import import_sources
-from fenceline.importers.source import Source
+from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.source import Source
 print(json.dumps(sorted(import_sources([Source("x", "drinker anna\\ndrinker bert\\n")], "coffee").raw["nodes"])))
 '''
 
@@ -180,7 +180,7 @@ def test_an_importer_from_outside_is_a_module_and_an_entry_point(tmp_path):
 
 #: Who may name a kind of storage, and why. Only ever shorter.
 STORAGE_ALLOWED = {
-    "harness/fenceline/accept/feature.py": "an adopted cluster is asked for what its DRBD must survive",
+    "harness/fenceline/config/adopt/feature.py": "an adopted cluster is asked for what its DRBD must survive",
     "harness/fenceline/faults/disk.py": "faults of the disk behind a LUN",
     "harness/fenceline/faults/drbd.py": "faults of DRBD",
     "harness/fenceline/faults/nfs.py": "faults of the NFS server",
@@ -202,7 +202,7 @@ def storage_namings(text: str, kind: str) -> list[str]:
 def test_nobody_outside_of_its_folder_names_a_kind_of_storage(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/importers/")) and name not in STORAGE_ALLOWED:
+        if not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/config/convert/")) and name not in STORAGE_ALLOWED:
             assert storage_namings(path.read_text(), kind) == [], name
 
 
@@ -318,7 +318,7 @@ def test_nobody_outside_of_their_folder_names_a_daemon(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
         # what people's own files say is read there
-        if not name.startswith(("harness/fenceline/daemons/", "harness/fenceline/importers/", "harness/fenceline/accept/")) and (
+        if not name.startswith(("harness/fenceline/daemons/", "harness/fenceline/config/")) and (
                 name not in DAEMONS_ALLOWED):
             assert daemon_namings(path.read_text(), kind) == [], name
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.accept.budget import budget
-from fenceline.accept.finding import Finding, find
-from fenceline.accept.handed import of_sources
-from fenceline.accept.original import Original, read_original
-from fenceline.importers.source import Source, read_source
+from fenceline.config.adopt.budget import budget
+from fenceline.config.adopt.finding import Finding, find
+from fenceline.config.adopt.handed import of_sources
+from fenceline.config.adopt.original import Original, read_original
+from fenceline.config.convert.source import Source, read_source
 
 CASES = Path(__file__).parent / "cases"
 

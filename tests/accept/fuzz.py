@@ -8,10 +8,10 @@ import sys
 import traceback
 from collections.abc import Iterator
 
-from fenceline.accept.handed import of_sources
-from fenceline.accept.project import make_project
+from fenceline.config.adopt.handed import of_sources
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert.source import Source, read_source
 from fenceline.core.errors import FencelineError
-from fenceline.importers.source import Source, read_source
 from tests.accept.clusters import CASES, CLEAN
 from tests.importers.fuzz import main, spoil
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.accept import acceptance
-from fenceline.accept.handed import of_sources
-from fenceline.accept.project import make_project
 from fenceline.cli import main
+from fenceline.config.adopt import acceptance
+from fenceline.config.adopt.handed import of_sources
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert.source import Source
 from fenceline.core.errors import FencelineError
-from fenceline.importers.source import Source
 from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology
@@ -72,7 +72,7 @@ def test_the_clusters_end_with_whoever_ends_the_acceptance(project, tmp_path):
     scenarios.write_text(f"#!/bin/sh\necho $$ >{tmp_path}/new && mv {tmp_path}/new {tmp_path}/pid\nexec sleep 600\n")
     scenarios.chmod(0o755)
     accepting = subprocess.Popen([sys.executable, "-c", (
-        "import sys, pathlib; from fenceline.accept import acceptance; sys.executable = sys.argv[1]; "
+        "import sys, pathlib; from fenceline.config.adopt import acceptance; sys.executable = sys.argv[1]; "
         "acceptance.run(pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[2]), [])"), scenarios, project])
     eventually((tmp_path / "pid").is_file)
     stat = Path("/proc", (tmp_path / "pid").read_text().strip(), "stat")

@@ -3,8 +3,8 @@
 import pytest
 import yaml
 
-from fenceline.accept.budget import budget
-from fenceline.accept.finding import find
+from fenceline.config.adopt.budget import budget
+from fenceline.config.adopt.finding import find
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, case
 

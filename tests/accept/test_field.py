@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.accept.handed import of_sources
-from fenceline.accept.ownwords import verified
-from fenceline.accept.project import make_project
+from fenceline.config.adopt.handed import of_sources
+from fenceline.config.adopt.ownwords import verified
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert.source import Source, read_source
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import Secrets
-from fenceline.importers.source import Source, read_source
 from tests.accept.clusters import CASES
 from tests.accept.test_tools import TOOLS, in_image
 

@@ -7,12 +7,12 @@ import zipfile
 
 import pytest
 
-from fenceline.accept.handed import hand_over, of_sources
-from fenceline.accept.project import make_project
 from fenceline.cli import main
+from fenceline.config.adopt.handed import hand_over, of_sources
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.source import Source
 from fenceline.core.errors import FencelineError
-from fenceline.importers.combine import import_sources
-from fenceline.importers.source import Source
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
 
 CIB = """\

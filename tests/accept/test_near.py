@@ -5,9 +5,9 @@ from itertools import combinations
 
 import pytest
 
-from fenceline.accept.handed import of_sources
-from fenceline.accept.project import make_project
-from fenceline.importers.source import Source
+from fenceline.config.adopt.handed import of_sources
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert.source import Source
 from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, read
 from tests.accept.test_findings import THREE, changed, found
 from tests.importers.files import DATA

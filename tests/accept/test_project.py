@@ -7,11 +7,11 @@ from xml.etree import ElementTree as ET
 import pytest
 import yaml
 
-from fenceline.accept.handed import hand_over, of_sources
-from fenceline.accept.project import make_project
+from fenceline.config.adopt.handed import hand_over, of_sources
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert.source import Source
+from fenceline.config.convert.xmltree import parse_xml
 from fenceline.core.errors import FencelineError
-from fenceline.importers.source import Source
-from fenceline.importers.xmltree import parse_xml
 from fenceline.model.load import load_topology
 from fenceline.scenario.features import problems
 from fenceline.stacks.keepalived.config import keepalived_conf

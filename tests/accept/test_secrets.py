@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from fenceline.accept import tools
-from fenceline.accept.acceptance import write_report
 from fenceline.cli import main
+from fenceline.config.adopt import tools
+from fenceline.config.adopt.acceptance import write_report
 from fenceline.core.masking import Secrets
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
 from tests.accept.test_acceptance import run_folder

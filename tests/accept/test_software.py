@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.accept.finding import FINDINGS
+from fenceline.config.adopt.finding import FINDINGS
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import BOOTH, CLEAN, COROSYNC, CRM, GFS, found, marked, read
 from tests.accept.test_findings import RED

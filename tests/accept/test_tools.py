@@ -4,16 +4,16 @@ import os
 
 import pytest
 
-from fenceline.accept.budget import budget
-from fenceline.accept.finding import find
-from fenceline.accept.handed import of_sources
-from fenceline.accept.original import read_original
-from fenceline.accept.ownwords import by_crm, verified
-from fenceline.accept.project import make_project
-from fenceline.accept.tools import Tools, ToolsError, find_tools
-from fenceline.importers.crmshell import read_crm
-from fenceline.importers.draft import Draft
-from fenceline.importers.source import Source
+from fenceline.config.adopt.budget import budget
+from fenceline.config.adopt.finding import find
+from fenceline.config.adopt.handed import of_sources
+from fenceline.config.adopt.original import read_original
+from fenceline.config.adopt.ownwords import by_crm, verified
+from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.tools import Tools, ToolsError, find_tools
+from fenceline.config.convert.crmshell import read_crm
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.source import Source
 from tests.accept.clusters import COROSYNC, CRM, GFS
 
 TOOLS = find_tools()

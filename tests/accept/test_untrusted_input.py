@@ -17,14 +17,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.accept import tools
-from fenceline.accept.acceptance import write_report
-from fenceline.accept.handed import hand_over, of_sources
-from fenceline.accept.project import make_project
 from fenceline.cli import main, make_parser
+from fenceline.config.adopt import tools
+from fenceline.config.adopt.acceptance import write_report
+from fenceline.config.adopt.handed import hand_over, of_sources
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert import shell
+from fenceline.config.convert.source import Source
 from fenceline.core.errors import FencelineError
-from fenceline.importers import shell
-from fenceline.importers.source import Source
 from tests.accept.clusters import CASES, CLEAN, CRM, GFS, KEEPALIVED
 from tests.accept.test_handed import CIB
 from tests.accept.test_secrets import RecordingTools, write_input
@@ -262,8 +262,8 @@ def recurse():
     (recurse, "nested too deeply"), (lambda: bytes(2**32), "2048 MiB"),
     (lambda: re.match("(a+)+$", "a" * 60 + "b"), "CPU time")])
 def test_a_multiplier_that_no_reader_limits_is_stopped(work, message, monkeypatch):
-    monkeypatch.setattr("fenceline.importers.limits._MAX_CPU_S", 0.3)
-    monkeypatch.setattr("fenceline.accept.project.make_project", lambda *_: work())
+    monkeypatch.setattr("fenceline.config.convert.limits._MAX_CPU_S", 0.3)
+    monkeypatch.setattr("fenceline.config.adopt.project.make_project", lambda *_: work())
     with pytest.raises(FencelineError, match=f"in: .*{message}"):
         arguments = PARSER.parse_args(["adopt", write_input(Path("in"), {"crm.txt": CRM})])
         arguments.run(arguments)

@@ -14,7 +14,7 @@ from fenceline.chaos.memory import remembered
 from fenceline.chaos.night import take_stock
 from fenceline.chaos.nightpage import page_of
 from fenceline.chaos.plan import Plan, PlanError, load_plan
-from fenceline.commands.nightly import confirm, write_night
+from fenceline.cli.commands.nightly import confirm, write_night
 from tests.chaos.test_campaign import PLAN, Night
 from tests.fakecluster import ROOT
 

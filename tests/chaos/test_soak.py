@@ -12,7 +12,7 @@ import pytest
 from fenceline.chaos import soak as soak_module
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.soak import EPOCHS, FAILOVER, FILES, LOGS, MEMORY, Soak, look
-from fenceline.commands.chaos import looked_at
+from fenceline.cli.commands.chaos import looked_at
 from fenceline.core.errors import Unreadable
 from fenceline.machines.drivers import is_repeatable
 from fenceline.model.verdict import Verdict

@@ -28,7 +28,7 @@ from fenceline.chaos.sweep import (
     variants,
 )
 from fenceline.cli import main
-from fenceline.commands.sweep import _goes_on
+from fenceline.cli.commands.sweep import _goes_on
 from fenceline.core.errors import FaultError
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology, load_topology
@@ -168,7 +168,7 @@ def test_of_one_that_was_interrupted_in_its_first_run_nothing_is_left(tmp_path, 
         (tmp_path / "out" / "episodes" / "00000" / "consoles").mkdir(parents=True)
         raise KeyboardInterrupt
     monkeypatch.setattr(Crew, "news", interrupted)
-    monkeypatch.setattr("fenceline.commands.sweep.end_as_by_ctrl_c", lambda: None)
+    monkeypatch.setattr("fenceline.cli.commands.sweep.end_as_by_ctrl_c", lambda: None)
     monkeypatch.setattr("fenceline.chaos.worker.worker_command", lambda *_: (
         sys.executable, "-m", "tests.chaos.fakeworker", str(tmp_path / "script.json")))
     (tmp_path / "script.json").write_text('{"0": "hang"}')

@@ -24,7 +24,7 @@ from fenceline.chaos.ledger import Ledger
 from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
 from fenceline.chaos.spread import pack_project
 from fenceline.chaos.worker_answer import receive
-from fenceline.commands.nightly import write_night
+from fenceline.cli.commands.nightly import write_night
 from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg
 from fenceline.report.untrusted import import_allure_results, safe_svg

@@ -10,7 +10,7 @@ from contextlib import suppress
 import pytest
 
 from fenceline.cli import main
-from fenceline.commands import tools
+from fenceline.cli.commands import tools
 from fenceline.lab import control
 from tests.fakecluster import COMMAND, ROOT
 

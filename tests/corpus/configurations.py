@@ -9,11 +9,11 @@ import shutil
 import tempfile
 from pathlib import Path
 
-from fenceline.accept.budget import budget
-from fenceline.accept.finding import find
-from fenceline.accept.handed import hand_over
-from fenceline.accept.original import read_original
 from fenceline.cli import main
+from fenceline.config.adopt.budget import budget
+from fenceline.config.adopt.finding import find
+from fenceline.config.adopt.handed import hand_over
+from fenceline.config.adopt.original import read_original
 from fenceline.core.errors import FencelineError
 from tests.corpus import ROOT
 

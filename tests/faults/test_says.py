@@ -9,7 +9,7 @@ from typing import Annotated, Any, ClassVar
 import pytest
 from pytest_bdd import parsers
 
-from fenceline.commands.faults import describe
+from fenceline.cli.commands.faults import describe
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.base import OnNode, fault

@@ -2,9 +2,9 @@
 
 from pathlib import Path
 
-from fenceline.importers.combine import import_sources
-from fenceline.importers.draft import Draft
-from fenceline.importers.source import Source
+from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.source import Source
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
 

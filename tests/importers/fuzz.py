@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from fenceline.config.convert.checked import topology_of
+from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.source import Source
 from fenceline.core.errors import FencelineError
-from fenceline.importers.checked import topology_of
-from fenceline.importers.combine import import_sources
-from fenceline.importers.source import Source
 from tests.importers.files import DATA
 
 _TOGETHER = [("r2-ha.cf", "r2-haresources"), ("r5-ha.cf", "r5-haresources", "r5-authkeys"), ("lvs.conf",),

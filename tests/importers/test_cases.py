@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from fenceline.config.convert.checked import topology_of
+from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.source import Source, read_source
 from fenceline.core.errors import FencelineError
-from fenceline.importers.checked import topology_of
-from fenceline.importers.combine import import_sources
-from fenceline.importers.source import Source, read_source
 
 CASES = sorted((Path(__file__).parent / "cases").iterdir())
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from fenceline.config.convert.oldcib import modernised
+from fenceline.config.convert.source import Source
+from fenceline.config.convert.xmltree import parse_xml
 from fenceline.core.errors import FencelineError
-from fenceline.importers.oldcib import modernised
-from fenceline.importers.source import Source
-from fenceline.importers.xmltree import parse_xml
 from tests.importers.files import DATA, imported, line_of, source
 
 TEXT = (DATA / "cib.xml").read_text()

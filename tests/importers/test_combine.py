@@ -5,8 +5,8 @@ import re
 import pytest
 
 from fenceline.cli import main
+from fenceline.config.convert.kinds import kind_of
 from fenceline.core.errors import FencelineError
-from fenceline.importers.kinds import kind_of
 from tests.importers import fuzz
 from tests.importers.files import DATA, imported, source
 

@@ -2,9 +2,9 @@
 
 import pytest
 
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.pcs import read_pcs
 from fenceline.core.errors import FencelineError
-from fenceline.importers.draft import Draft
-from fenceline.importers.pcs import read_pcs
 from tests.importers.files import DATA, imported, line_of, source
 
 CRM = (DATA / "crm.txt").read_text()

@@ -2,9 +2,9 @@
 
 import pytest
 
+from fenceline.config.convert.kinds import kind_of
+from fenceline.config.convert.source import source_of
 from fenceline.core.errors import FencelineError
-from fenceline.importers.kinds import kind_of
-from fenceline.importers.source import source_of
 from tests.importers.files import imported, source
 
 NODES = "node 1: alpha\nnode 2: beta\n"

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
+from fenceline.config.convert.checked import topology_of
+from fenceline.config.convert.combine import import_sources
 from fenceline.core.errors import FencelineError
-from fenceline.importers.checked import topology_of
-from fenceline.importers.combine import import_sources
 from tests.importers.files import DATA, imported, line_of, source
 
 R2_CF = (DATA / "r2-ha.cf").read_text()

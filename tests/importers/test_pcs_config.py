@@ -2,12 +2,12 @@
 
 import pytest
 
-from fenceline.accept.finding import find
-from fenceline.accept.handed import of_sources
-from fenceline.accept.original import read_original
-from fenceline.accept.project import make_project
-from fenceline.importers.draft import Draft
-from fenceline.importers.pcsconfig import read_config
+from fenceline.config.adopt.finding import find
+from fenceline.config.adopt.handed import of_sources
+from fenceline.config.adopt.original import read_original
+from fenceline.config.adopt.project import make_project
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.pcsconfig import read_config
 from tests.importers.files import imported, source
 
 OLD = """\

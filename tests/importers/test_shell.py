@@ -4,12 +4,12 @@ import random
 
 import pytest
 
+from fenceline.config.convert.crmscript import statements
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.shell import read_shell, without_unknown
+from fenceline.config.convert.shellvalues import Status
+from fenceline.config.convert.source import Source
 from fenceline.core.errors import FencelineError
-from fenceline.importers.crmscript import statements
-from fenceline.importers.draft import Draft
-from fenceline.importers.shell import read_shell, without_unknown
-from fenceline.importers.shellvalues import Status
-from fenceline.importers.source import Source
 from tests.importers.files import imported, source
 from tests.importers.fuzz import spoil
 

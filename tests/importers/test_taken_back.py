@@ -3,7 +3,7 @@ otherwise."""
 
 import pytest
 
-from fenceline.importers.kinds import kind_of
+from fenceline.config.convert.kinds import kind_of
 from tests.importers.files import DATA, imported, source
 
 SETUP = "pcs cluster setup demo alpha beta\n"

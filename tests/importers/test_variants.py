@@ -2,10 +2,10 @@
 
 import pytest
 
+from fenceline.config.convert.kinds import kind_of
+from fenceline.config.convert.mounts import nfs_options
+from fenceline.config.convert.source import read_source
 from fenceline.core.errors import FencelineError
-from fenceline.importers.kinds import kind_of
-from fenceline.importers.mounts import nfs_options
-from fenceline.importers.source import read_source
 from tests.importers.files import DATA, imported, source
 
 CF = (DATA / "r2-ha.cf").read_text()

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from fenceline.commands.host import image_prune
+from fenceline.cli.commands.host import image_prune
 from fenceline.machines.image import GuestImage, ImageError, recipe_key
 from fenceline.machines.imagestore import held, is_in_use, prune, survey
 from fenceline.model.guest import Guest

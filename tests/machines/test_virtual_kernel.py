@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from fenceline.commands import host
+from fenceline.cli.commands import host
 from fenceline.core.errors import HostError
 from fenceline.machines import debs
 from fenceline.machines.debs import ToolError

@@ -9,7 +9,7 @@ from urllib.parse import unquote
 
 import pytest
 
-from fenceline.accept import acceptance
+from fenceline.config.adopt import acceptance
 from fenceline.report.history_page import history_page
 from fenceline.report.html import write_run_page
 from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)

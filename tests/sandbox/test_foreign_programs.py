@@ -12,8 +12,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.accept.ownwords import _CRM
-from fenceline.accept.tools import find_tools
+from fenceline.config.adopt.ownwords import _CRM
+from fenceline.config.adopt.tools import find_tools
 from fenceline.machines import process, rootfs
 from fenceline.model.guest import Guest
 from fenceline.observe.command import CommandDialogue
@@ -43,7 +43,7 @@ def test_a_link_left_by_the_tools_returns_no_host_file(markers):
 @needs_tools
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_killed_tools_leave_no_configuration_and_no_process(tmp_path, number):
-    program = "from fenceline.accept.tools import find_tools; find_tools().run('sleep 60', {'crm.txt': 'password'})"
+    program = "from fenceline.config.adopt.tools import find_tools; find_tools().run('sleep 60', {'crm.txt': 'password'})"
     TOOLS.run("true", {})  # unpacks the image
     with subprocess.Popen([sys.executable, "-c", program], env={**os.environ, "TMPDIR": str(tmp_path)}) as adopt:
         def running_script() -> list[int]:

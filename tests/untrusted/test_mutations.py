@@ -23,9 +23,9 @@ from fenceline.chaos.draw import Repertoire
 from fenceline.chaos.feature import Found, feature_text
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check, dump_schedule, topology_of
+from fenceline.cli.commands.chaos import schedule_in
 from fenceline.cluster.access import write_access
 from fenceline.cluster.builder import Plan, Secrets
-from fenceline.commands.chaos import schedule_in
 from fenceline.core.errors import FencelineError
 from fenceline.daemons import tables
 from fenceline.machines import rootfs

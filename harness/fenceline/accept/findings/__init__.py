@@ -1,1 +1,0 @@
-"""The rules, a module a subject; see ``fenceline.accept.finding``."""

@@ -1,0 +1,100 @@
+"""The command ``fenceline``: its errors. Its words are in ``fenceline.cli.arguments``, what it does in
+``fenceline.cli.commands``."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from collections.abc import Sequence
+
+from fenceline.cli.arguments import adopt, chaos, cluster, host, runs
+from fenceline.cli.arguments.base import Commands
+from fenceline.core import trust
+from fenceline.core.errors import FencelineError
+
+_EPILOG = """\
+exit status: 0 done; 1 it could not be done; 2 wrong usage, or a bad topology or run folder; 130 interrupted.
+`fenceline judge` has its own: see there. Set FENCELINE_DEBUG=1 for the traceback of a mistake in Fenceline.
+"""
+
+
+def make_parser() -> argparse.ArgumentParser:
+    """The parser of ``fenceline``; the chosen command is ``run`` in what it returns."""
+    parser = argparse.ArgumentParser(
+        prog="fenceline",
+        epilog=_EPILOG,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        allow_abbrev=False,
+        description="Chaos and acceptance tests for high-availability clusters, on real machines.\n"
+        "`pytest features/` runs the tests; this command is for the host, for clusters to\n"
+        "try things on, and for saved runs.",
+    )
+    trust.add_options(parser.add_argument_group("trust options, before or after any command").add_argument)
+    commands = Commands(parser, "command_name")
+    host.add_doctor(commands)
+    host.add_init(commands)
+    host.add_image(commands)
+    host.add_kernel(commands)
+    cluster.add_cluster(commands)
+    cluster.add_fault(commands)
+    runs.add_judge(commands)
+    runs.add_replay(commands)
+    chaos.add_sweep(commands)
+    runs.add_history(commands)
+    chaos.add_chaos(commands)
+    chaos.add_fleet(commands)
+    host.add_reap(commands)
+    runs.add_topology(commands)
+    adopt.add_import(commands)
+    adopt.add_accept(commands)
+    return parser
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Runs ``fenceline`` with ``argv``; returns its exit status. Never shows a traceback unless asked to."""
+    args = argparse.Namespace()
+    try:
+        args = make_parser().parse_args(argv)  # asks the plug-ins for their drivers
+        trust.grant_options(args)
+        if argv is None and getattr(args, "makes_network", False):
+            _as_root_of_its_own(args)
+        status = args.run(args)
+        print(end="", flush=True)  # there may be no stdout at all
+        return status
+    except KeyboardInterrupt:
+        print("fenceline: interrupted", file=sys.stderr)
+        return 130
+    except BrokenPipeError:
+        # the reader (head, less) has what it wants; Python must not complain at its end either
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return 141
+    except Exception as error:
+        if os.environ.get("FENCELINE_DEBUG"):
+            raise
+        text, status = _explain(error)
+        print(f"fenceline: {text}", file=sys.stderr)
+        return max(status, 2) if getattr(args, "answers", False) else status
+
+
+def _as_root_of_its_own(args: argparse.Namespace) -> None:
+    """An ordinary user's command goes on as root of a user namespace, unless its machines need no network here."""
+    from fenceline.host import rootless
+    from fenceline.machines.drivers import needs_network
+
+    if needs_network(getattr(args, "driver", None)):
+        rootless.again(sys.orig_argv, network=getattr(args, "asks_the_network", False))
+
+
+def _explain(error: Exception) -> tuple[str, int]:
+    """The words and the exit status for ``error``."""
+    from fenceline.model.load import TopologyError
+
+    if isinstance(error, FencelineError):
+        detail = "".join(f"\n  {line}" for line in error.detail.splitlines())
+        return error.message + detail, error.status
+    if isinstance(error, TopologyError):
+        return str(error), 2
+    if isinstance(error, OSError):
+        return f"{error.filename or 'the system'}: {error.strerror or error}", 1
+    return (f"a mistake in Fenceline: {type(error).__name__}: {error} (FENCELINE_DEBUG=1 shows where)", 1)

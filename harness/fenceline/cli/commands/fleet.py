@@ -1,0 +1,124 @@
+"""``certificates``, ``scheduler`` and ``worker``: the processes of a fleet."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import os
+import platform
+import signal
+import socket
+import sys
+from typing import Any
+
+from fenceline.cli.commands.cluster import say
+from fenceline.core.errors import HostError
+from fenceline.core.places import cache_dir
+from fenceline.core.project import project_here
+
+
+def certificates(args: argparse.Namespace) -> int:
+    """Create the TLS certificates of a fleet."""
+    from fenceline.chaos.tls import CA_FILE, ROLES, create_certificates
+
+    create_certificates(args.folder, args.days)
+    print(f"created in {args.folder}; copy each host only the files of its role:")
+    for role in ROLES:
+        print(f"  {role + ':':11}{CA_FILE} {role}.pem {role}.key")
+    return 0
+
+
+def scheduler(args: argparse.Namespace) -> int:
+    """Run the scheduler of a fleet until Ctrl-C."""
+    from fenceline.chaos.fleet import distributed
+    from fenceline.chaos.tls import endpoint
+
+    package = distributed()
+    where = endpoint(args.address, args.certificates, "scheduler")
+
+    async def serve() -> None:
+        async with _without_http(package.Scheduler)(protocol=where.protocol, host=where.bracketed_host, port=where.port,
+                                                    security=where.security, dashboard=False) as server:
+            await _until_stopped(server, f"scheduler at {server.address}")
+    try:
+        asyncio.run(serve())
+    except (OSError, RuntimeError) as error:
+        raise HostError(f"can't listen at {args.address}: {error.__cause__ or error}; name an address of this host "
+                        "and a free port") from error
+    return 0
+
+
+def worker(args: argparse.Namespace) -> int:
+    """Run the jobs of a scheduler until Ctrl-C, or those that come by a pipe until it is closed."""
+    from fenceline.chaos.fleet import CLUSTER, close_here, distributed, open_here, unreachable
+    from fenceline.chaos.hypervisor import BY_PIPE
+    from fenceline.chaos.identity import identity
+    from fenceline.chaos.tls import endpoint
+    from fenceline.chaos.worker import worker_command
+    from fenceline.report.history import NAME
+
+    if args.scheduler == BY_PIPE:
+        return _serve_pipe()
+    package = distributed()
+    where = endpoint(args.scheduler, args.certificates, "worker")
+    try:  # dask would end with a traceback
+        socket.getaddrinfo(where.host, where.port)
+    except (OSError, ValueError) as error:
+        raise unreachable(args.scheduler, error) from error
+    _prepare_host()
+    open_here(identity(), worker_command(args.driver, project_here().runs.parent / NAME), args.clusters)
+
+    async def serve() -> None:
+        # A worker listens too. Without TLS it must do so on loopback only.
+        async with _without_http(package.Worker)(
+                where.address, security=where.security, protocol=where.protocol,
+                host=None if where.protocol == "tls" else where.bracketed_host,
+                nthreads=args.clusters, resources={CLUSTER: args.clusters}, name=args.name or platform.node(),
+                dashboard=False, death_timeout=args.patience, local_directory=cache_dir() / "dask") as joined:
+            await _until_stopped(joined, f"{joined.name}: {args.clusters} clusters at a time for {args.scheduler}")
+            # leave first, so that the scheduler gives the running jobs to other workers
+            await joined.close(executor_wait=False)
+    try:
+        asyncio.run(serve())
+    except (OSError, RuntimeError, ValueError) as error:
+        raise unreachable(args.scheduler, error) from error
+    finally:
+        close_here()
+    return 0
+
+
+def _serve_pipe() -> int:
+    from fenceline.chaos.hypervisor import serve
+    from fenceline.chaos.identity import identity
+
+    answers = os.fdopen(os.dup(1), "w")
+    os.dup2(2, 1)  # other output must not mix with the answers
+    _prepare_host()
+    serve(identity(), sys.stdin, answers)
+    return 0
+
+
+def _prepare_host() -> None:
+    from fenceline.cli.commands.chaos import reap_dead
+    from fenceline.host.info import Host
+
+    if Host().image() is None:
+        raise HostError("this host has no guest image: fenceline image build")
+    reap_dead()  # the machines of an earlier worker that was killed
+
+
+def _without_http(server_class: type) -> type:
+    """dask's servers open an HTTP port without authentication even with ``dashboard=False``, and no option stops it."""
+    class Server(server_class):
+        def start_http_server(self, *args: Any, **kwargs: Any) -> None:
+            pass
+    return Server
+
+
+async def _until_stopped(server: Any, greeting: str) -> None:
+    """Print ``greeting``, then wait until ``server`` ends or the user stops it."""
+    finished = asyncio.ensure_future(server.finished())
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        asyncio.get_running_loop().add_signal_handler(number, finished.cancel)
+    say(greeting)
+    await asyncio.wait([finished])

@@ -1,0 +1,61 @@
+"""``import``."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from collections.abc import Sequence
+
+import yaml
+
+from fenceline.config.convert.limits import bounded
+from fenceline.config.convert.source import Source
+from fenceline.core.masking import masked_errors
+
+
+def import_files(args: argparse.Namespace) -> int:
+    """Prints the topology that ``args.files``, of one cluster, describe, and what it could not express.
+
+    Raises:
+        FencelineError: a file can't be read, or describes no cluster that could be run.
+    """
+    from fenceline.config.adopt.unpacked import sources_at
+    from fenceline.config.convert.checked import topology_of
+    from fenceline.config.convert.combine import import_sources
+    from fenceline.config.convert.secret_search import without_secrets
+
+    with masked_errors(), bounded(", ".join(args.files)):
+        sources, lost = without_secrets(sources_at(args.files)), []
+        if [one.name for one in sources] != args.files:
+            sources, lost = _unpacked(sources, args.files)
+        found = import_sources(sources, args.name)
+        for name, why in lost:
+            found.note(name, f"{why}: nothing of it is read")
+        topology_of(found.raw, " and ".join(args.files), lambda text: found.note(args.files[0], text))
+    for note in found.notes:
+        print(note, file=sys.stderr)
+    print("# imported; what it does not say, or says otherwise than the original:")
+    print("".join(f"#  - {note}\n" for note in found.notes) + yaml.safe_dump(found.raw, sort_keys=False), end="")
+    return 0
+
+
+def _unpacked(sources: Sequence[Source], paths: Sequence[str]) -> tuple[list[Source], list[tuple[str, str]]]:
+    """(the files of a cluster that are in folders and archives, of several nodes those of the first, [(another one, why
+    it is not read)])."""
+    from fenceline.config.adopt.handed import NO_TEXT, of_unpacked
+    from fenceline.config.adopt.newest import newest
+    from fenceline.config.convert.kinds import IMPORTERS
+
+    files, same_elsewhere = newest(of_unpacked(sources, paths))
+    lost = [(one.name, one.source.why if one.kind == NO_TEXT else "no cluster's own file") for one in files
+            if one.kind not in IMPORTERS]
+    found: dict[str, list[Source]] = {}
+    for one in files:
+        if one.kind not in IMPORTERS:
+            continue
+        same = found.setdefault(one.kind, [])
+        if same and not IMPORTERS[one.kind].several:
+            lost.append((one.name, f"that of another node, as {same[0].name} is"))
+        else:
+            same.append(one.source)
+    return [one for same in found.values() for one in same], [*same_elsewhere, *lost]

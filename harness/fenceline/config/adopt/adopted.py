@@ -1,0 +1,74 @@
+"""An adopted cluster: all that was made of it, and how it is written down."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from fenceline.config.adopt.budget import Budget
+from fenceline.config.adopt.fate import Fates
+from fenceline.config.adopt.finding import Finding
+from fenceline.config.adopt.original import Original
+from fenceline.core.errors import FencelineError
+from fenceline.core.paths import confined, create_file
+from fenceline.model.topology import Topology
+
+#: The folder of the source configuration: the only one with secrets in it.
+CONFIG = "config"
+
+
+@dataclass
+class Project:
+    """``files`` {path in the project: (text, mode)}; the rest is what they were made of."""
+
+    original: Original
+    topology: Topology
+    budget: Budget
+    findings: list[Finding]
+    fates: Fates
+    questions: list[tuple[str, str, str]]
+    #: [(place, what the cluster's own tools have against it)]
+    refused: list[tuple[str, str]] = field(default_factory=list)
+    files: dict[str, tuple[str, int]] = field(default_factory=dict)
+
+    def write(self, folder: Path) -> None:
+        """Write all files into ``folder``, or none. An existing ``.gitignore`` is kept, and ``config/`` gets its own.
+
+        Raises:
+            FencelineError: If a file is in the way, leads out of ``folder``, or cannot be written.
+        """
+        files = dict(self.files)
+        if os.path.lexists(folder / ".gitignore"):
+            del files[".gitignore"]
+            files[f"{CONFIG}/.gitignore"] = ("*\n", 0o600)
+        taken = sorted(name for name in (CONFIG, *files) if os.path.lexists(confined(folder, name)))
+        if taken:
+            raise FencelineError(f"in the way in {folder}: {', '.join(taken[:5])}; nothing was written. Name a folder "
+                                 "of its own: --into DIR")
+        # Writing takes milliseconds, so a signal can wait until the project is complete.
+        blocked = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
+        try:
+            with contextlib.ExitStack() as undo:
+                for name, (text, mode) in files.items():
+                    _create(folder, name, text, mode, undo)
+                undo.pop_all()
+        except OSError as error:
+            raise FencelineError(f"{error.filename or folder}: {error.strerror}; nothing was written. Rename that "
+                                 "input file, or name another folder: --into DIR") from error
+        finally:
+            signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
+
+
+def _create(folder: Path, name: str, text: str, mode: int, undo: contextlib.ExitStack) -> None:
+    """Create one file with its folders, and add their removal to ``undo``."""
+    path = confined(folder, name)
+    for parent in reversed(path.parents):
+        if not parent.is_dir():
+            parent.mkdir(0o700 if parent.is_relative_to(folder / CONFIG) else 0o777)
+            undo.callback(parent.rmdir)
+    if not os.path.lexists(path):  # a full disk leaves a part of the file
+        undo.callback(lambda: os.path.lexists(path) and path.unlink())
+    create_file(folder, name, text, mode)

@@ -1,0 +1,398 @@
+"""A whole cluster as it was handed over: every file read by its kind, nothing translated."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from fenceline.config.adopt.allow_lists import check_names
+from fenceline.config.adopt.cibview import Cib
+from fenceline.config.adopt.handed import CIB_WANTED, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, Handed, only_there
+from fenceline.config.adopt.newest import newest
+from fenceline.config.adopt.ownwords import by_crm, by_pcs
+from fenceline.config.adopt.plainfiles import (
+    Settings,
+    Told,
+    commanded,
+    dumped_headers,
+    settings_of,
+    sysconfig_of,
+    written_headers,
+)
+from fenceline.config.adopt.renamed import renamed
+from fenceline.config.adopt.tools import Tools, ToolsError
+from fenceline.config.convert.blocks import Directive, parse_blocks
+from fenceline.config.convert.cib import mentioned
+from fenceline.config.convert.cman import has_services, membership
+from fenceline.config.convert.corosync import are_addresses, nodes_in, parse_corosync
+from fenceline.config.convert.crmends import is_cut
+from fenceline.config.convert.crmscript import statements
+from fenceline.config.convert.crmshell import read_crm
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.hacf import messaging, runs_pacemaker
+from fenceline.config.convert.keepalivedtext import INCLUDES, directors_of
+from fenceline.config.convert.kinds import printed_by
+from fenceline.config.convert.oldcib import modernised
+from fenceline.config.convert.pcs import pcs_calls, read_pcs
+from fenceline.config.convert.pcsconfig import read_config
+from fenceline.config.convert.source import Source
+from fenceline.config.convert.written import CIB
+from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.core.errors import FencelineError
+
+
+@dataclass(frozen=True, slots=True)
+class File:
+    """A file of braces, read; ``node`` as ``Handed`` has it."""
+
+    source: Source
+    root: Directive
+    node: str | None = None
+
+    def at(self, one: Directive) -> str:
+        """The place of a directive."""
+        return self.source.at(one.line)
+
+    def last(self, *path: str) -> Told | None:
+        """The last value at ``path``: ("totem", "token")."""
+        *blocks, name = path
+        found = [self.root]
+        for word in blocks:
+            found = [one for block in found for one in block.all(word)]
+        told = [one for block in found for one in block.all(name, f"{name}:")]
+        return Told(told[-1].value, self.at(told[-1])) if told else None
+
+
+@dataclass(slots=True)
+class Original:
+    """``files`` in the order in which they were handed over; the rest is None or empty where nothing says it."""
+
+    files: list[Handed]
+    cib: Cib | None = None
+    #: [(file, why nobody reads it)]: another one says the same.
+    same: list[tuple[str, str]] = field(default_factory=list)
+    #: What the reader of crm text or of pcs commands could not read, with its place.
+    unread: list[str] = field(default_factory=list)
+    #: [(place, words)]: what the tool that read it has against what is there all the same.
+    against: list[tuple[str, str]] = field(default_factory=list)
+    #: [(place, words)]: what the tool refuses, and its older release took: it is read as that did.
+    outdated: list[tuple[str, str]] = field(default_factory=list)
+    #: Who read it.
+    read_by: str = ""
+    #: Who names the members, where nobody lists them.
+    named_by: str = ""
+    corosync: File | None = None
+    other_corosync: list[File] = field(default_factory=list)
+    drbd: list[File] = field(default_factory=list)
+    keepalived: list[File] = field(default_factory=list)
+    ha_cf: list[Settings] = field(default_factory=list)
+    haresources: list[Settings] = field(default_factory=list)
+    authkeys: list[Settings] = field(default_factory=list)
+    cluster_conf: tuple[Source, Element] | None = None
+    sbd_settings: Settings | None = None
+    sbd_dump: list[tuple[str, dict[str, Told]]] = field(default_factory=list)
+    own: list[Handed] = field(default_factory=list)
+    #: (what a node is called in a list, what all others call it, the place): it has the second name here.
+    renamed: tuple[str, str, str] | None = None
+
+    @property
+    def members(self) -> list[str]:
+        """The names of the members, as the cluster itself has them."""
+        if self.cib is not None and self.cib.nodes:
+            return list(self.cib.nodes)
+        if self.corosync is not None:
+            return [name for name in (_node_name(one) for one in nodes_of(self.corosync)) if name]
+        if self.cluster_conf is not None:
+            return [one.get("name") for one in self.cluster_conf[1].walk() if one.tag == "clusternode"]
+        if self.ha_cf:
+            return [name for _, words in self.ha_cf[0].all("node") for name in words]
+        return [one.node or one.source.name for one in self.keepalived
+                if any(True for _ in one.root.all("vrrp_instance"))]
+
+    @property
+    def known_nodes(self) -> set[str]:
+        """All names by which nodes are known, in small letters: where the CIB has another one than Corosync, that of
+        Corosync holds."""
+        names = [*self.cib.nodes, *self.cib.remotes] if self.cib is not None else self.members
+        own = [_node_name(one) for one in nodes_of(self.corosync)] if self.corosync is not None else []
+        return {name.lower() for name in (*names, *own) if name}
+
+    def option(self, name: str) -> Told | None:
+        """A property of the CIB."""
+        told = self.cib.properties.get(name) if self.cib is not None else None
+        return Told(*told) if told else None
+
+    @property
+    def has_device(self) -> bool:
+        """Whether there is a quorum device."""
+        return self.corosync is not None and any(
+            True for block in self.corosync.root.all("quorum") for _ in block.all("device"))
+
+    @property
+    def is_two_node(self) -> bool:
+        """Whether two members have nobody who decides between them."""
+        return len(self.members) == 2 and not self.has_device
+
+
+class OnlyMembersError(FencelineError):
+    """Only a corosync.conf was handed over; ``original`` is what it says."""
+
+    def __init__(self, message: str, original: Original) -> None:
+        super().__init__(message)
+        self.original = original
+
+
+def nodes_of(corosync: File) -> list[Directive]:
+    """The nodes of its nodelist."""
+    return nodes_in(corosync.root)
+
+
+def interfaces_of(corosync: File) -> list[Directive]:
+    """The sections ``interface`` of its totem, one for each link that something is said of."""
+    return [one for block in corosync.root.all("totem") for one in block.all("interface")]
+
+
+def _node_name(node: Directive) -> str:
+    values = {one.name.rstrip(":"): one.value for one in node.body or ()}
+    return values.get("name") or values.get("ring0_addr", "")
+
+
+def read_original(files: Sequence[Handed], tools: Tools | None = None) -> Original:
+    """The cluster that ``files`` are of. crm text and pcs commands are read by crmsh and pcs where there are ``tools``,
+    by readers of ours where not.
+
+    Raises:
+        FencelineError: one can't be read, they are of two clusters, or what tells the services is missing.
+    """
+    original = Original([one for one in files if one.kind != NO_TEXT])
+    original.same += [(one.name, one.source.why) for one in files if one.kind == NO_TEXT]
+    files, same = newest(original.files)
+    original.same += same
+    kinds = {one.kind for one in files}
+    if kinds & set(CIB):  # heartbeat's messages below Pacemaker
+        kinds.discard("ha.cf")
+        if not any(has_services(parse_xml(one.source)) for one in files if one.kind == "cluster.conf"):
+            kinds.discard("cluster.conf")  # cman's
+    clusters = [kind for kind in ("ha.cf", "keepalived.conf", *CIB, "cluster.conf") if kind in kinds]
+    if len(clusters) > 1:
+        names = [next(one.name for one in files if one.kind == kind) for kind in clusters]
+        raise FencelineError(f"{' and '.join(names)} are of two clusters ({' and '.join(clusters)}): hand over the "
+                             "files of one")
+    # the nodes are in corosync.conf, where a script of pcs commands does not set the cluster up
+    for one in sorted(files, key=lambda one: one.kind in CIB):
+        _read(original, one, tools, [each.kind for each in files].count(one.kind) == 1)
+    if original.cib is not None and original.ha_cf:
+        _on_heartbeat(original)
+    if original.cib is not None and original.cluster_conf is not None:
+        source, root = original.cluster_conf
+        original.corosync = original.corosync or File(source, membership(root))
+        original.cluster_conf = None
+    _check_whole(original)
+    if original.cib is not None:
+        told, at = (original.corosync.root, original.corosync.at) if original.corosync else (None, str)
+        original.renamed = renamed(original.cib, original.members, told, at)
+    return original
+
+
+def _read(original: Original, one: Handed, tools: Tools | None, is_alone: bool) -> None:
+    source = one.source
+    if one.kind in ("crm", "pcs", SERVICE):
+        original.sbd_dump += written_headers(source)
+        original.sbd_settings = original.sbd_settings or commanded(source)
+    if one.kind in CIB:
+        if original.cib is not None:
+            raise FencelineError(f"{original.cib.source.name} and {source.name} are both a configuration of Pacemaker: "
+                                 "hand over one")
+        original.cib = _cib(original, one, tools)
+    elif one.kind == "corosync.conf":
+        read = File(source, parse_corosync(source), one.node)
+        if original.corosync is None or original.corosync.source.text == "":
+            original.corosync = read
+        else:
+            original.other_corosync.append(read)
+    elif one.kind == "drbd.conf":
+        original.drbd.append(File(source, parse_blocks(source, "#", by_line=False)))
+    elif one.kind == "keepalived.conf":
+        original.keepalived += [File(told, parse_blocks(told, "#!", by_line=True), name or one.node)
+                                for name, told in directors_of(source, is_alone)]
+    elif one.kind in ("ha.cf", "haresources", "authkeys"):
+        getattr(original, one.kind.replace(".", "_")).append(settings_of(one, one.kind == "haresources"))
+    elif one.kind == "cluster.conf":
+        if original.cluster_conf is not None:
+            raise FencelineError(f"{original.cluster_conf[0].name} and {source.name} are both a cluster.conf: hand "
+                                 "over one")
+        original.cluster_conf = (source, parse_xml(source))
+    elif one.kind == SBD_SETTINGS:
+        original.sbd_settings = sysconfig_of(one)
+    elif one.kind == SBD_DUMP:
+        original.sbd_dump += dumped_headers(source)
+    else:
+        original.own.append(one)
+
+
+def _on_heartbeat(original: Original) -> None:
+    """Pacemaker on heartbeat's messages: ha.cf is in the place of corosync.conf, and haresources is nobody's."""
+    draft = Draft("x", "x")
+    one = original.ha_cf[0]
+    if original.corosync is None:
+        original.corosync = File(one.source, messaging(draft, one.source), one.node)
+        original.unread += [note for note in draft.notes if "not expressed" in note]
+    original.same += [(other.source.name, "with crm in ha.cf nobody reads it") for other in original.haresources]
+    original.ha_cf, original.haresources = [], []
+
+
+def _cib(original: Original, one: Handed, tools: Tools | None) -> Cib:
+    if one.kind == "cib":
+        root = modernised(parse_xml(one.source))
+        found = root if root.tag == "configuration" else root.first("configuration")
+        if found is None:
+            raise FencelineError(f"{one.name} has no <configuration>: it is no whole CIB")
+        # pcs says no time where nobody does, and knows what is enough
+        return Cib(one.source, found, by_pcs=re.search(r'id="[\w.-]+-monitor-interval-', one.source.text) is not None)
+    said = statements(one.source) if one.kind == "crm" else []
+    if one.source.text.rstrip().endswith("\\") or (said and is_cut(said[-1][1])):
+        last = one.source.at(len(one.source.text.rstrip().splitlines()))
+        raise FencelineError(f"{last}: the text ends in the middle of a statement: the file is not whole")
+    draft = Draft("x", "x")
+    if one.kind == "pcs config":
+        root, votes = read_config(draft, one.source)
+        if votes is not None and original.corosync is None:
+            original.corosync = File(one.source, votes)
+        original.unread += draft.notes
+        return Cib(one.source, root, by_pcs=True)
+    if one.kind == "crm":
+        root, setup = read_crm(draft, one.source, original.members), None
+    else:
+        root, setup = read_pcs(draft, one.source, members=original.members)
+        if setup is not None and original.corosync is None:
+            original.corosync = File(one.source, setup)
+    # what it says is read as sysconfig of sbd is
+    notes = [note for note in draft.notes if "pcs stonith sbd enable" not in note]
+    check_names(one.source, root)
+    tool = "crmsh" if one.kind == "crm" else "pcs"
+    if tools is None:
+        original.read_by = f"our own reader: {tool} itself needs the guest image and the sandbox (fenceline doctor)"
+    else:
+        try:
+            root, notes = _by_its_own(original, one, tools, root, notes)
+            original.read_by = f"{tool} of the guest image"
+        except ToolsError as error:
+            original.read_by = f"our own reader: {tool} could not be asked: {error}"
+    original.unread += notes
+    return Cib(one.source, root, by_pcs=one.kind == "pcs")
+
+
+def _by_its_own(original: Original, one: Handed, tools: Tools, own: Element,
+                notes: list[str]) -> tuple[Element, list[str]]:
+    """(what the cluster's own tool makes of ``one``, what of it is left out).
+
+    Raises:
+        ToolsError: it could not be asked.
+    """
+    if one.kind == "crm":
+        asked = {number for number, _ in statements(one.source)}
+        read = by_crm(tools, one.source, own, original.members)
+    else:
+        calls = pcs_calls(one.source)
+        asked = {call.line for call in calls if not call.is_of_setup}
+        read = by_pcs(tools, one.source, calls, original.members or [
+            node.get("uname") for block in own.all("nodes") for node in block.all("node")], own)
+    unread = {note.partition(": ")[0] for note in notes}
+    for place, words in read.withheld:
+        if place not in unread:  # our reader knows it, so the tool's CIB would lack something
+            raise ToolsError(f"{place}: {words}")
+    original.against += read.against
+    lost = [(place, words) for place, words in read.refused if one.kind == "crm" or place in unread]
+    if len(lost) < len(read.refused):
+        # what an older release took, and our reader knows
+        original.outdated += [one for one in read.refused if one not in lost]
+        return own, notes
+    kept = [note for note in notes if not any(note.startswith(f"{one.source.at(line)}: ") for line in asked)]
+    return read.root, [*kept, *(f"{place}: {words}" for place, words in (*lost, *read.withheld))]
+
+
+def _addresses_only(original: Original) -> int:
+    """How many members there are of whom only the addresses are known; 0 where somebody names them."""
+    nodes = nodes_of(original.corosync) if original.corosync is not None else []
+    is_named = any(one.kind == "cib" for one in original.files) or not are_addresses(nodes)
+    return 0 if is_named or not set(original.members) <= {_node_name(one) for one in nodes} else len(nodes)
+
+
+def _check_whole(original: Original) -> None:
+    cib = original.cib
+    if cib is not None:
+        if not cib.primitives:
+            told = f"{cib.source.name} has no resources: there is nothing that the cluster runs. Give {CIB_WANTED}"
+            raise FencelineError("\n  - ".join((told, *original.unread)))
+        addresses = _addresses_only(original)
+        if not original.members or addresses:
+            hosts = [host for one in original.drbd for block in one.root.all("resource") for on in block.all("on")
+                     for host in on.words[1:]]
+            original.named_by, names = mentioned(cib.root, dict.fromkeys(hosts), addresses)
+            if names:
+                cib.name_nodes(names)
+        if not original.members:
+            told = (f"{cib.source.name} names no node, nor does another file: give a corosync.conf with a nodelist "
+                    "along, or the CIB of a cluster that runs")
+            raise FencelineError("\n  - ".join((told, *original.unread)))
+        return
+    if original.cluster_conf:
+        source, root = original.cluster_conf
+        if not original.members:
+            raise FencelineError(f"{source.name} has no <clusternode>: it names no member: give the whole file, as "
+                                 "/etc/cluster/cluster.conf is on a node")
+        if not has_services(root):
+            raise FencelineError(f"{source.name} has no service (<rm>): it says who the members are and how they are "
+                                 f"fenced, not what they run. If Pacemaker runs it, give {CIB_WANTED}, and "
+                                 f"{source.name} along")
+        return
+    if original.keepalived:
+        if not original.members:
+            parts = [f"{one.value}" for file in original.keepalived for one in file.root.all(*INCLUDES)]
+            raise FencelineError(f"{original.keepalived[0].source.name} has no vrrp_instance: there is no address that "
+                                 "could move. Give the file that has it, of each director" + (
+                                     f", and what it includes: {', '.join(parts)}" if parts else ""))
+        return
+    if original.ha_cf and runs_pacemaker(original.ha_cf[0].source):
+        raise FencelineError(f"{original.ha_cf[0].source.name} leaves the resources to Pacemaker (crm): what it "
+                             f"runs is in its CIB, and haresources is not read. Give {CIB_WANTED}, and ha.cf along")
+    if original.ha_cf and original.haresources:
+        return
+    if original.ha_cf or original.haresources or original.authkeys:
+        for one in original.files if original.ha_cf else ():
+            if one.base == "haresources":
+                raise FencelineError(f"{one.name} has only comments: it names no service, nothing that the cluster "
+                                     "runs")
+        there = ", ".join(one.name for one in original.files if one.kind != SERVICE)
+        raise FencelineError(f"there is only {there}: hand over ha.cf and haresources together, best of each node")
+    if original.corosync is not None:
+        raise OnlyMembersError(_only_corosync(original), original)
+    raise FencelineError(only_there([one.name for one in original.files]) + _printed(original))
+
+
+def _printed(original: Original) -> str:
+    """Which files look like a configuration, and are none."""
+    return "".join(f"\n  {one.name} is what {tool} prints, and no configuration" for one in original.own
+                   if (tool := printed_by(one.source.text)))
+
+
+def _only_corosync(original: Original) -> str:
+    """What was understood, and what else is needed."""
+    corosync = original.corosync
+    nodes = nodes_of(corosync)
+    links = {one.name.rstrip(":") for node in nodes for one in node.body or ()
+             if re.fullmatch(r"ring\d+_addr:?", one.name)}
+    told = [f"cluster {name.value}" if (name := corosync.last("totem", "cluster_name")) else "a cluster without a name",
+            f"nodes {' and '.join(original.members) or 'not named'}",
+            "one link" if len(links) <= 1 else f"{len(links)} links"]
+    if token := corosync.last("totem", "token"):
+        told.append(f"token {int(token.value) / 1000:g} s" if token.value.isdigit() else f"token {token.value}")
+    two_node, waits = corosync.last("quorum", "two_node"), corosync.last("quorum", "wait_for_all")
+    if two_node and two_node.value == "1":
+        told.append("two_node " + ("without" if waits and waits.value == "0" else "with") + " wait_for_all")
+    single = f"\n  {corosync.at(nodes[0])}: one link only: one cable or switch is a split" if (
+        nodes and len(links) <= 1) else ""
+    return (f"{corosync.source.name} tells who the members are and how they talk, not what they run. Understood: "
+            f"{', '.join(told)}. Missing: resources, constraints and fencing. Give {CIB_WANTED}, and then both: "
+            f"fenceline adopt cib.xml {corosync.source.name}{single}{_printed(original)}")

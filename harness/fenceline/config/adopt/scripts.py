@@ -1,0 +1,71 @@
+"""What was handed over and is run by the cluster: agents of the user's own, with their metadata, and units of systemd,
+with their times."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.adopt.handed import Handed
+from fenceline.config.adopt.original import Original
+from fenceline.config.convert.advised import advised
+from fenceline.config.convert.cibvalues import seconds
+
+_OCF = re.compile(r"resource\.d/([\w.-]+)/([\w.-]+)")
+_TAG = re.compile(r"<(parameter|action)\s([^>]*)>")
+_WORD = re.compile(r"""([\w-]+)\s*=\s*\\?["']([^"'\\]*)""")
+_TIMES = {"start": ("TimeoutStartSec", "TimeoutSec"), "stop": ("TimeoutStopSec", "TimeoutSec")}
+
+
+@dataclass(frozen=True, slots=True)
+class Script:
+    """An OCF agent: ``parameters`` {name: whether it must be given}, ``actions`` {name: the least time (s)}.
+    ``provider`` is "" where nothing tells the folder that it is in."""
+
+    file: Handed
+    provider: str
+    type: str
+    parameters: dict[str, bool]
+    actions: dict[str, float]
+
+    def runs(self, one: Primitive) -> bool:
+        """Whether ``one`` is run by it."""
+        return one.kind == "ocf" and one.type == self.type and self.provider in ("", one.provider)
+
+
+def scripts(original: Original) -> Iterator[Script]:
+    """Every agent that was handed over and prints its metadata itself."""
+    for file in original.own:
+        text = file.source.text
+        if "<resource-agent" not in text or "<action" not in text:
+            continue
+        where = _OCF.search(file.on_node or "") or _OCF.search(file.name)
+        tags = [(tag, dict(_WORD.findall(words))) for tag, words in _TAG.findall(text)]
+        yield Script(
+            file, where[1] if where else "", where[2] if where else PurePosixPath(file.name).name,
+            {told["name"]: told.get("required", "0") in ("1", "true") for tag, told in tags
+             if tag == "parameter" and "name" in told},
+            {told["name"]: seconds(told.get("timeout", "")) or 0.0 for tag, told in tags
+             if tag == "action" and "name" in told})
+
+
+def _of_unit(original: Original, unit: str, action: str) -> float | None:
+    """The time (s) that a unit's own file gives ``action``."""
+    for file in original.own:
+        if file.base.removesuffix(".service") == unit.removesuffix(".service") and "[Service]" in file.source.text:
+            for word in _TIMES.get(action, ()):
+                if told := re.search(rf"^{word}\s*=\s*(\w+)", file.source.text, re.MULTILINE):
+                    return seconds(told[1])
+    return None
+
+
+def least(original: Original, one: Primitive, action: str) -> float | None:
+    """The least time (s) for ``action`` of ``one``: what its own file says, or else the metadata of the agents that
+    everybody has; None where nothing is known."""
+    if one.kind == "systemd" and (told := _of_unit(original, one.type, action)):
+        return told
+    script = next((script for script in scripts(original) if script.runs(one)), None)
+    return (script.actions.get(action) or None) if script else advised(one.agent, action)

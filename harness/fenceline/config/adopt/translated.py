@@ -1,0 +1,73 @@
+"""Clusters whose own configuration is not run as it is yet (Heartbeat, keepalived, cman): the topology that the
+importers make of it, with everything that it does not say."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from fenceline.config.adopt.advice import BOOTS
+from fenceline.config.adopt.budget import Budget
+from fenceline.config.adopt.fate import Fates
+from fenceline.config.adopt.handed import SERVICE
+from fenceline.config.adopt.original import Original
+from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.names import identifier
+from fenceline.config.convert.source import Source
+from fenceline.config.convert.vrrp import OWNER, priority_of
+from fenceline.config.lint.keepalived import proxy_weight
+from fenceline.model.units import format_duration
+
+
+def translate(original: Original, name: str, budget: Budget, fates: Fates) -> dict[str, Any]:
+    """The topology; what becomes of the files is said in ``fates``.
+
+    Raises:
+        FencelineError: nothing of its services can be expressed.
+    """
+    sources = _sources(original)
+    draft = import_sources(sources, identifier(name, "adopted"))
+    for one in (one for one in original.files if one.kind != SERVICE):
+        fates.say(one.name, "translated", "said in the topology, which makes a configuration of ours of it")
+    for note in draft.notes:
+        place, _, text = note.partition(": ")
+        lost = any(word in text for word in ("not expressed", "left out", "not read"))
+        fates.say(place, "left out" if lost else "stood in", text)
+    for one in draft.raw["services"].values():
+        one["failover_budget"] = format_duration(budget.total)
+    draft.raw["boot_time"] = format_duration(BOOTS)
+    if original.keepalived:
+        _as_the_directors_say(original, draft.raw)
+    return draft.raw
+
+
+def _as_the_directors_say(original: Original, raw: dict[str, Any]) -> None:
+    """Priorities, initial states and the weight of a proxy's check as they are, so that a mistake among them shows; and
+    what is meant by ``nopreempt``, whether it has its effect or not."""
+    files = [one for one in original.keepalived if any(True for _ in one.root.all("vrrp_instance"))]
+    names = [name for name, node in raw["nodes"].items() if "role" not in node]
+    if len(files) != len(names):
+        return  # one director's file for all
+    instances = [[block for block in one.root.all("vrrp_instance") if block.body is not None] for one in files]
+    ranks = [{priority_of(block) for block in told} for told in instances]
+    if all(len(told) == 1 and max(told) < OWNER for told in ranks):
+        raw["stack"]["priorities"] = {name: min(told) for name, told in zip(names, ranks, strict=True)}
+    masters = [name for name, told in zip(names, instances, strict=True) if told and all(
+        (state := block.last("state")) is not None and state.value == "MASTER" for block in told)]
+    if len(masters) == len(names):
+        raw["stack"]["states"] = dict.fromkeys(masters, "MASTER")
+    if all(block.last("nopreempt") is not None for told in instances for block in told):
+        for one in raw["services"].values():
+            one["domain"]["failback"] = False
+    if "priorities" in raw["stack"] and any(part.get("name") == "haproxy" for one in raw["services"].values()
+                                            for part in one["group"]):
+        raw["stack"]["check_weight"] = proxy_weight(original)
+
+
+def _sources(original: Original) -> list[Source]:
+    """One file of each kind, or one of each director."""
+    if original.cluster_conf is not None:
+        return [original.cluster_conf[0], *(one.source for one in original.drbd)]
+    if original.ha_cf:
+        found = [told[0].source for told in (original.ha_cf, original.haresources, original.authkeys) if told]
+        return [*found, *(one.source for one in original.drbd)]
+    return [one.source for one in original.keepalived]

@@ -1,0 +1,291 @@
+"""What is at a path that somebody hands over: a file, a compressed one, all of a folder or an archive, what a report of
+SUSE's supportconfig has in one text. Nothing is unpacked onto the disk."""
+
+from __future__ import annotations
+
+import bz2
+import gzip
+import io
+import lzma
+import os
+import re
+import stat
+import tarfile
+import zipfile
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path, PurePosixPath
+from typing import IO
+
+from fenceline.config.convert.limits import MAX_FILE_BYTES, MIB, Allowance, InputLimitError
+from fenceline.config.convert.source import WIDE, Source, source_of
+from fenceline.core.errors import FencelineError
+from fenceline.core.masking import one_line
+from fenceline.core.paths import UnsafePathError, confined
+
+#: What of a report is of the cluster; the rest is logs and the like.
+_OF_A_REPORT = re.compile(r"(^|/)(cib\.xml|corosync\.conf|cluster\.conf|keepalived\.conf|ha\.cf|haresources|authkeys|"
+                          r"drbd\.conf|drbd\.d/[^/]+\.(res|conf)|booth/[^/]+\.conf|sbd(\.txt)?|crm_configure_show|pcs_config|"
+                          r"ha\.txt|drbd\.txt)$")
+#: What stands in a sosreport, a crm report, what supportconfig made.
+_REPORTS = ("sos_commands", "analysis.txt", "sysinfo.txt", "basic-environment.txt")
+#: supportconfig's line before each part, and what is below it: the path of a file, or a command.
+_PART = re.compile(r"^#==\[ [\w -]+ \]=+#\n#\s*(.*)\n", re.MULTILINE)
+_PRINTED = {r"cibadmin -Q": "cib.xml", r"crm configure show": "crm.txt", r"sbd .*dump": "sbd-dump.txt"}
+#: What somebody pasted into one text: the blocks of corosync.conf, and what tells the resources.
+_BLOCK = re.compile(r"^(totem|nodelist|quorum|logging|service|aisexec)\s*\{.*?^\}", re.MULTILINE | re.DOTALL)
+_RESOURCES = re.compile(r"^\s*(primitive|group|property|pcs (resource|property))\s", re.MULTILINE)
+_DOCUMENT = re.compile(r"^<(\?xml|cib|cluster)\b.*</(cib|cluster)>", re.MULTILINE | re.DOTALL)
+_LOG = re.compile(r"(\blog|messages|journal)[^/]*$")
+#: Limits for all paths of one command together. A sosreport has tens of thousands of entries, most of them logs.
+_MAX_ENTRIES, _MAX_UNPACKED_BYTES, _MAX_KEPT_BYTES, _MAX_NESTING = 200_000, 2048 * MIB, 32 * MIB, 3
+_MAX_FILES = 400
+_HEAD_BYTES = 8192
+_LINK = "a link, which is not followed: give a copy of the file"
+_SPECIAL = "not a regular file"
+_COMPRESSED = ((b"BZh", bz2.open), (b"\x1f\x8b", gzip.open), (b"\xfd7zXZ\0", lzma.open))
+
+
+@dataclass(frozen=True, slots=True)
+class NoText(Source):
+    """An entry that is not read, such as a picture or a link; ``text`` is empty, and ``why`` is the reason."""
+
+    why: str = "a file that is no text"
+
+
+@dataclass(frozen=True, slots=True)
+class _Member:
+    """An entry of a folder or an archive. ``path`` is relative to that; ``content`` opens it, or says why not."""
+
+    name: str
+    path: PurePosixPath
+    content: Callable[[], IO[bytes]] | str
+
+    @property
+    def is_hidden(self) -> bool:
+        """Whether it is a tool's own, as all that is in ``.git``."""
+        return any(part == "__MACOSX" or (part.startswith(".") and part != "..") for part in self.path.parts)
+
+
+def sources_at(paths: Sequence[str]) -> list[Source]:
+    """Return the texts at ``paths``; of a report, only those of the cluster.
+
+    Raises:
+        FencelineError: If a file cannot be read, is a template, or was named and is not text.
+        InputLimitError: If the paths together exceed a limit on size, number or nesting.
+    """
+    reader = _Reader()
+    folders = [Path(path).parent for path in paths]
+    for path in map(Path, paths):
+        if folders.count(path.parent) > 1 and path.is_symlink():  # the shell may have made the name: customer/*
+            confined(path.parent, path.name)
+    return [source for path in paths for source in reader.read(path)]
+
+
+class _Metered:
+    """The unpacked stream of a tar archive. tarfile itself reads headers of any size, and skips any distance."""
+
+    def __init__(self, stream: IO[bytes], unpacked: Allowance, name: str) -> None:
+        self._stream, self._unpacked, self._name = stream, unpacked, name
+        self._reached = 0
+        self.tell = stream.tell
+
+    def read(self, size: int) -> bytes:
+        """Read at most ``size`` bytes."""
+        if not 0 <= size <= 2 * _MAX_KEPT_BYTES:
+            raise tarfile.ReadError("a header is too large")
+        self._reach(self.tell() + size)
+        return self._stream.read(size)
+
+    def seek(self, position: int) -> int:
+        """Go to ``position``."""
+        self._reach(position)
+        return self._stream.seek(position)
+
+    def _reach(self, position: int) -> None:
+        self._unpacked.spend(max(0, position - self._reached), self._name)
+        self._reached = max(self._reached, position)
+
+
+class _Reader:
+    """Reads files, folders and nested archives within one set of limits."""
+
+    def __init__(self) -> None:
+        remedy = "give only the cluster's configuration files"
+        self._entries = Allowance(_MAX_ENTRIES, f"the input has more than {_MAX_ENTRIES:,} entries: {remedy}")
+        self._files = Allowance(_MAX_FILES, f"the input has more than {_MAX_FILES} files: {remedy}")
+        self._unpacked = Allowance(_MAX_UNPACKED_BYTES, f"the input unpacks to more than {_MAX_UNPACKED_BYTES // MIB} "
+                                                        f"MiB: {remedy}")
+        self._kept = Allowance(_MAX_KEPT_BYTES, "the input's texts and nested archives are larger than "
+                                                f"{_MAX_KEPT_BYTES // MIB} MiB in all: {remedy}")
+
+    def read(self, path: str) -> list[Source]:
+        """Return the texts at ``path``, which the user named."""
+        try:
+            if Path(path).is_dir():
+                return list(self._chosen(list(self._in_folder(Path(path))), 0))
+            with _open_regular(path) as file:
+                is_packed = _is_packed(path, file.read(_HEAD_BYTES))
+                file.seek(0)
+                if is_packed:
+                    return list(self._in_archive(path, file, 1))
+                found = list(self._texts(path, file.read(MAX_FILE_BYTES + 1)))
+        except OSError as error:
+            raise FencelineError(f"{error.filename or path}: {error.strerror}") from error
+        if not found:
+            raise FencelineError(f"{path}: supportconfig wrote it, and no file of a cluster is in it: give its ha.txt")
+        return found
+
+    def _in_folder(self, folder: Path) -> Iterator[_Member]:
+        paths = []
+        for parent, folders, files in os.walk(folder):  # it does not follow links to folders
+            self._entries.spend(len(folders) + len(files), str(folder))
+            entries = [Path(parent, name) for name in (*folders, *files)]
+            paths += [path for path in entries if path.is_symlink() or not path.is_dir()]
+        for path in sorted(paths):
+            relative = PurePosixPath(path.relative_to(folder))
+            try:
+                content = partial(_open_regular, confined(folder, relative)) if path.is_file() else _SPECIAL
+            except UnsafePathError:
+                content = _LINK
+            yield _Member(path.as_posix(), relative, _LINK if content == _SPECIAL and path.is_symlink() else content)
+
+    def _in_archive(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
+        if depth > _MAX_NESTING:
+            raise InputLimitError(f"{name}: archives are nested more than {_MAX_NESTING} deep: unpack it yourself")
+        magic = file.read(8)
+        file.seek(0)
+        try:
+            if magic.startswith(b"PK\3\4"):
+                with zipfile.ZipFile(file) as archive:
+                    self._entries.spend(len(archive.infolist()), name)
+                    yield from self._chosen([
+                        _Member(entry.filename, PurePosixPath(entry.filename),
+                                _LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry))
+                        for entry in archive.infolist() if not entry.filename.endswith("/")], depth)
+                return
+            stream = next((opener(file) for start, opener in _COMPRESSED if magic.startswith(start)), file)
+            try:
+                tar = tarfile.open(fileobj=_Metered(stream, self._unpacked, name), mode="r:")  # noqa: SIM115
+            except tarfile.ReadError:
+                if stream is file:
+                    raise
+                stream.seek(0)
+                yield from self._texts(name.rpartition(".")[0] or name, stream.read(MAX_FILE_BYTES + 1))
+                return
+            yield from self._chosen(list(self._in_tar(name, tar)), depth)
+        except (OSError, tarfile.TarError, EOFError, zipfile.BadZipFile, lzma.LZMAError, zlib.error, RuntimeError,
+                ValueError) as error:
+            raise FencelineError(f"{name}: the archive can't be read: {error}") from error
+
+    def _in_tar(self, name: str, tar: tarfile.TarFile) -> Iterator[_Member]:
+        for entry in tar:
+            self._entries.spend(1, name)
+            if not entry.isdir():
+                why = _LINK if entry.issym() or entry.islnk() else _SPECIAL
+                yield _Member(entry.name, PurePosixPath(entry.name),
+                              partial(tar.extractfile, entry) if entry.isfile() else why)
+
+    def _chosen(self, members: Sequence[_Member], depth: int) -> Iterator[Source]:
+        """The texts of ``members``: of a report those of the cluster, else all."""
+        is_report = any(set(_REPORTS) & set(PurePosixPath(member.name).parts) for member in members)
+        for member in members:
+            if member.is_hidden or (is_report and not _OF_A_REPORT.search(member.name)):
+                continue
+            name = one_line(member.name)
+            self._files.spend(1, name)
+            if isinstance(member.content, str):
+                yield NoText(name, "", member.content)
+                continue
+            with member.content() as file:
+                yield from self._of_file(name, file, depth)
+
+    def _of_file(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
+        head = file.read(_HEAD_BYTES)
+        if _is_packed(name, head):
+            if depth == 0:  # a file on disk can be read in place
+                file.seek(0)
+            else:
+                raw = head + file.read(_MAX_KEPT_BYTES)
+                self._kept.spend(len(raw), name)
+                file = io.BytesIO(raw)
+            yield from self._in_archive(name, file, depth + 1)
+        elif (b"\0" in head and head[:2] not in WIDE) or head.startswith(b"%PDF"):
+            yield NoText(name, "")
+        else:
+            raw = head + file.read(MAX_FILE_BYTES)
+            if len(raw) > MAX_FILE_BYTES and _LOG.search(name):
+                yield NoText(name, "", f"a log of more than {MAX_FILE_BYTES // MIB} MiB")
+            else:
+                yield from self._texts(name, raw)
+
+    def _texts(self, name: str, raw: bytes) -> Iterator[Source]:
+        source = source_of(one_line(name), raw)
+        self._kept.spend(len(raw), source.name)
+        for index, part in enumerate(_parts(source)):
+            self._files.spend(min(index, 1), source.name)
+            yield replace(part, name=one_line(part.name))
+
+
+def _open_regular(path: str | Path) -> IO[bytes]:
+    """Open ``path`` for reading. A FIFO would block, and a device may never end."""
+    if not stat.S_ISREG(os.stat(path).st_mode):
+        raise FencelineError(f"{path} is {_SPECIAL}: save its content in a file, and give that")
+    return open(path, "rb")
+
+
+def _is_packed(name: str, head: bytes) -> bool:
+    return (head.startswith(tuple(magic for magic, _ in _COMPRESSED)) or head[257:262] == b"ustar"
+            or (head.startswith(b"PK\3\4") and name.lower().endswith(".zip")))
+
+
+def _parts(source: Source) -> Iterator[Source]:
+    """``source``, or what of a cluster is in it: where supportconfig wrote it, or somebody all into one text."""
+    found = list(_PART.finditer(source.text))
+    if not found:
+        yield from _apart(replace(source, text=_bare(source.text)))
+        return
+    told: dict[str, str] = {}
+    for match, following in zip(found, [*found[1:], None], strict=True):
+        name = match[1].strip() if _OF_A_REPORT.search(match[1].strip()) else next(
+            (name for words, name in _PRINTED.items() if re.search(words, match[1])), "")
+        text = source.text[match.end():following.start() if following else len(source.text)]
+        if name and text.strip():
+            told.setdefault(name.lstrip("/"), text)
+    if "cib.xml" in told:
+        told.pop("crm.txt", None)
+    for name, text in told.items():
+        yield Source(f"{source.name}/{name}", text)
+
+
+def _bare(text: str) -> str:
+    """``text`` without what was around it where it was copied from: a mail's marks, numbers of lines, the session that
+    printed an XML document. Each line stays where it was."""
+    lines = text.splitlines()
+    if lines and all(line.startswith(">") for line in lines if line.strip()):
+        return "".join(f"{line[1:].removeprefix(' ')}\n" for line in lines)
+    if len(lines) > 2 and all(re.match(rf"\s*{number}[\t ]", line) for number, line in enumerate(lines, 1)):
+        return "".join(re.sub(r"^ *[0-9]+(\t|  |$)", "", line) + "\n" for line in lines)
+    document = None if text.lstrip()[:1] == "<" or text.startswith("#!") else _DOCUMENT.search(text)
+    return "\n" * text[:document.start()].count("\n") + document[0] + "\n" if document else text
+
+
+def _apart(source: Source) -> Iterator[Source]:
+    """``source``, or its corosync.conf and what else is in it, each line where it was."""
+    blocks = [] if source.text.startswith("#!") or "<<" in source.text else list(_BLOCK.finditer(source.text))
+    rest = _BLOCK.sub(_blank, source.text)
+    if not blocks or not _RESOURCES.search(rest):
+        yield source
+        return
+    lines = source.text.splitlines()
+    of_corosync = {source.text[:match.start()].count("\n") + number for match in blocks
+                   for number in range(match[0].count("\n") + 1)}
+    yield Source(f"{source.name}.corosync.conf", "".join(
+        f"{line if number in of_corosync else ''}\n" for number, line in enumerate(lines)))
+    yield Source(f"{source.name}.crm.txt", re.sub(r"^```.*$", "", rest, flags=re.MULTILINE))
+
+
+def _blank(match: re.Match[str]) -> str:
+    return "\n" * match[0].count("\n")

@@ -1,0 +1,55 @@
+"""Replaces the secrets in a cluster's files before they are read; ``core/masking.py`` recognises them."""
+
+from __future__ import annotations
+
+import contextlib
+import html
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fenceline.config.convert.shell import read_shell
+from fenceline.config.convert.shellvalues import Status, is_known
+from fenceline.config.convert.source import Source
+from fenceline.core.errors import FencelineError
+from fenceline.core.masking import Secrets
+
+_CALLS_A_TOOL = re.compile(r"\b(pcs|crm)\s")
+
+
+def without_secrets(sources: Sequence[Source]) -> list[Source]:
+    """Return ``sources``, the files of one cluster, with substitutes in the place of their secrets."""
+    files = [(source.name, source.text) for source in sources]
+    secrets = Secrets([*files, *(("expanded", _expanded(source)) for source in sources)])
+    return [replace(source, text=secrets.substitute(source.text)) for source in sources]
+
+
+def _expanded(source: Source) -> str:
+    """Return what a script passes to pcs and crm. A password may get there as a function's argument, or from a list."""
+    if "$" not in source.text or source.text.lstrip().startswith("<") or not _CALLS_A_TOOL.search(source.text):
+        return ""
+    recorder = _Recorder()
+    with contextlib.suppress(FencelineError):  # the reader of its commands reports that
+        read_shell(source, recorder)
+    written = [line for lines in recorder.files.values() for _, line in lines]
+    return "\n".join(filter(is_known, (*recorder.lines, *written)))
+
+
+class _Recorder:
+    """Keeps the arguments and the input of each call; see ``shellcontrol.Reader``."""
+
+    commands = frozenset({"pcs", "crm"})
+
+    def __init__(self) -> None:
+        self.files: dict[str, list[tuple[int, str]]] = {}
+        self.lines: list[str] = []
+
+    def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
+        """Record one call."""
+        pairs = [word.partition("=") for word in words if re.match(r"[\w.-]+=", word)]
+        self.lines += [f'<nvpair name="{name}" value="{html.escape(value)}"/>' for name, _, value in pairs]
+        self.lines += [" ".join(("-", *filter(is_known, words))), *(content for _, content in text)]
+        return Status.GUESS
+
+    def unread(self, line: int, text: str, why: str) -> None:
+        """Ignore a command that cannot be followed."""

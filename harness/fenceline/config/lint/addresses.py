@@ -1,0 +1,223 @@
+"""Addresses that must be the service's own: what agents are told, and what the services' own files listen on."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
+from fenceline.config.adopt.cibview import Cib, Primitive
+from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Finding, at, cib_rule, rule
+from fenceline.config.adopt.handed import lines
+from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.convert.cibvalues import INFINITY, points
+from fenceline.config.convert.keepalived import MOVES
+from fenceline.config.lint.needs import NO_SERVICE
+
+#: Parameters that name a floating address beside the resource that brings it.
+_TOLD = {"nfsnotify": "source_host", "nfsserver": "nfs_ip", "portblock": "ip", "IPsrcaddr": "ipaddress",
+         "iSCSITarget": "portals", "pgsql": "master_ip", "SendArp": "ip", "ldirectord": "", "nvmet-port": "addr",
+         "Route": "source", "named": "monitor_ip"}
+#: Of these the node itself may be asked.
+_FROM_ITSELF = ("named",)
+_ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\d)")
+#: Where daemons' own files say on which address they listen.
+_LISTENS = re.compile(r"^\s*(?:bind[-_]address|listen[-_]address(?:es)?|listen_addresses|listen(?:-on)?|"
+                      r"bind(?:ip|addr)?|https?_port|network\.host|accept|slapd_services|inet_interfaces|"
+                      r"<VirtualHost)\b\s*[=:]?(.*)$", re.IGNORECASE)
+#: And where they say by which one they go out, or are to be found.
+_SAYS = re.compile(r"^\s*(?:pasv_address|MasqueradeAddress|smtp_bind_address|tcp_outgoing_address|extern(?:ip|addr)|"
+                   r"external_(?:media|signaling)_address|proxy_bind|SourceIP|advertised\.host\.name)\b\s*[=:]?(.*)$",
+                   re.IGNORECASE)
+#: Oracle's listener.ora.
+_ORACLE = re.compile(r"\s*\(\s*ADDRESS\s*=.*\(\s*HOST\s*=\s*([\w.]+)")
+_FOR_ITSELF = re.compile(r"\s*(?:(?:bind[-_]address|listen_addresses)\s*=\s*(?:(['\"]?)(?:127\.0\.0\.1|localhost)\1|'')"
+                         r"|skip[-_]networking(?:\s*=\s*(?:1|on))?|inet_interfaces\s*=\s*(?:loopback-only|localhost))"
+                         r"\s*(#.*)?$", re.IGNORECASE)
+#: The same of name servers, Redis and MongoDB, and all lines of theirs that say it.
+_LISTENS_ALONE = re.compile(r"\s*(interface:|bind|bindIp:|listen-on)\s+(\{\s*)?"
+                            r"(-?(127\.0\.0\.1|::1|localhost)[\s;}]*)+(#.*)?$")
+_LISTENS_SO = re.compile(r"\s*(?:interface:|bind|bindIp:|listen-on)\s")
+#: The same of Apache and nginx; HAProxy's word is followed by a name, PHP's by an equals sign.
+_WEB_LISTENS = re.compile(r"\s*listen\s+(\S+:)?\d+\b", re.IGNORECASE)
+_WEB_ALONE = re.compile(r"\s*listen\s+(127\.\d+\.\d+\.\d+|localhost|\[::1\]):\d+\b", re.IGNORECASE)
+#: {the word of a database's file: its agents and units}
+DATABASES = {"mysql": re.compile(r"mysqld?(@.*)?|mariadb(@.*)?|galera", re.IGNORECASE),
+             "pgsql": re.compile(r"pgsql|postgres(ql)?.*", re.IGNORECASE), "postfix": re.compile(r"postfix(@.*)?")}
+
+
+def floating(cib: Cib) -> dict[str, list[Primitive]]:
+    """{address: the resources that bring it}."""
+    found: dict[str, list[Primitive]] = {}
+    for one in cib.resources:
+        if one.type in ("IPaddr2", "IPaddr", "IPv6addr"):
+            address = (one.value("ip") or one.value("ipv6addr")).partition("/")[0]
+            found.setdefault(address, []).append(one)
+    return found
+
+
+def beside(cib: Cib, one: Primitive) -> set[str]:
+    """The units that are always where ``one`` is, itself among them."""
+    ties: dict[str, set[str]] = {}
+    for told in cib.constraints("rsc_colocation"):
+        if points(told.get("score", "INFINITY")) >= INFINITY:
+            for mine, its in cib.ties(told):
+                ties.setdefault(mine, set()).add(its)
+                ties.setdefault(its, set()).add(mine)
+    rest = [one.unit]
+    for name in rest:  # grows as it goes
+        rest += sorted(ties.get(name, set()) - set(rest))
+    return set(rest)
+
+
+@cib_rule("address-of-another", "ocf_heartbeat_nfsserver(7), nfsnotify, portblock, iSCSITarget: the floating address",
+          BY_LOSS)
+def another(original: Original, _budget: float) -> Iterator[Finding]:
+    """An agent that is told an address which is not there, where it runs."""
+    cib = original.cib
+    there = floating(cib)
+    for one in cib.resources if there else ():
+        word = _TOLD.get(one.type, "")
+        near = beside(cib, one)
+        mine = [address for address, parts in there.items() if any(part.unit in near for part in parts)]
+        for address in _ADDRESS.findall(one.value(word)) if word and mine else ():
+            if address not in (*mine, "0.0.0.0") and not (one.type in _FROM_ITSELF and address.startswith("127.")):
+                yield at(one.parameters[word][1], text=f"{one.id}: {word}={address} is not the address that moves with "
+                                                       f"it ({', '.join(mine)}): clients don't get its answers there")
+
+
+def floating_anywhere(original: Original) -> set[str]:
+    """All addresses that the cluster moves, whatever it is."""
+    found = set(floating(original.cib)) if original.cib else set()
+    for one in original.keepalived:
+        for instance in one.root.all("vrrp_instance"):
+            found |= {address.name.split("/")[0] for address in instance.inside(*MOVES)}
+    # what follows it is its card and its broadcast address
+    found |= {address for one in original.haresources for _, words in one.lines for word in words
+              for address in _ADDRESS.findall(word)[:1] if "Filesystem" not in word}
+    if original.cluster_conf is not None:
+        found |= {one.get("address").partition("/")[0] for one in original.cluster_conf[1].walk() if one.tag == "ip"}
+    return found - {""}
+
+
+def listens_on(line: str) -> list[str]:
+    """The addresses on which a line of a daemon's own file says that it listens."""
+    match = _LISTENS.match(line) or re.match(r"\s*interfaces\s*=(.*)", line)
+    return _ADDRESS.findall(match[1]) if match else []
+
+
+def own_addresses(original: Original) -> set[str]:
+    """Those that nodes have for themselves, as far as a file says it."""
+    found = {part.value for node in (nodes_of(original.corosync) if original.corosync else ())
+             for part in node.body or () if part.name.startswith("ring")}
+    found |= {told.value for one in original.keepalived for block in one.root.all("vrrp_instance")
+              for told in block.all("unicast_src_ip", "mcast_src_ip")}
+    return found | {words[1] for one in original.ha_cf for _, words in one.all("ucast") if len(words) > 1}
+
+
+def network(address: str) -> str:
+    """The network of /24 that ``address`` is in; "" where it is none."""
+    try:
+        return str(ipaddress.IPv4Network(f"{address}/24", strict=False))
+    except ValueError:
+        return ""
+
+
+def ipv4_network(text: str) -> ipaddress.IPv4Network | None:
+    """The network that ``text`` (``10.1.4.7/24``, ``10.1.4.0/24``) is of; None where it is none."""
+    try:
+        return ipaddress.IPv4Network(text, strict=False)
+    except ValueError:
+        return None
+
+
+@rule("listens-elsewhere", "the daemon's own manual: bind-address, listen_addresses, listen", BY_LOSS)
+def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+    """A service that moves, and listens on an address that does not."""
+    there, own = floating_anywhere(original), own_addresses(original)
+    networks = {network(one) for one in there}
+    types = {one.type.partition("@")[0] for one in original.cib.resources} if original.cib else set()
+    for one in original.own if there else ():
+        text = one.source.text
+        # a daemon that each node has for itself may go out by the node's own address
+        moves = original.cib is None or any(type_ in (one.on_node or one.name) for type_ in types)
+        is_proxy = re.search(r"^(backend|listen|frontend)\s", text, re.MULTILINE) is not None
+        for number, line in enumerate(text.splitlines(), 1):
+            said = line.partition("#")[0]
+            match = _LISTENS.match(said) or (moves and _SAYS.match(said)) or _ORACLE.match(line)
+            told = _ADDRESS.findall(match[1]) if match else []
+            strange = [address for address in told if address not in there and not address.startswith(("127.", "0."))
+                       and (address in own or network(address) in networks)]
+            # two digits that were exchanged
+            strange = strange or [address for address in told if "0.0.0" not in address and address not in there
+                                  and any(sorted(address) == sorted(one) for one in there)]
+            if strange and not there & set(told) and not (is_proxy and strange[0] in own) and not (
+                    "localhost" in line and strange[0] in own):
+                whose = "a node's own address" if strange[0] in own else "an address that nothing brings"
+                yield at(one.source.at(number),
+                         text=f"it {'is told' if _SAYS.match(line) else 'listens on'} {strange[0]}, {whose}: after a "
+                              f"failover it does not start, or nobody reaches it at {', '.join(sorted(there))}")
+
+
+@cib_rule("listens-too-early", "Pacemaker Explained, groups: started in the order in which they stand; ip(7): "
+          "ip_nonlocal_bind", BY_LOSS)
+def too_early(original: Original, _budget: float) -> Iterator[Finding]:
+    """A daemon that listens on an address which comes later in its group."""
+    cib = original.cib
+    there = floating(cib)
+    if any("ip_nonlocal_bind" in one.source.text for one in original.files):
+        return
+    for source, number, line in lines(original.own):
+        match = _LISTENS.match(line.partition("#")[0])
+        for address in _ADDRESS.findall(match[1]) if match else ():
+            for bring in there.get(address, ()):
+                names = [one.id for one in cib.units[bring.unit]]
+                early = next((one for one in cib.units[bring.unit][:names.index(bring.id)] if re.search(
+                    rf"(?<![a-z]){re.escape(one.type.partition('@')[0])}(?![a-z])", source.name)), None)
+                if early is not None and bring.above:
+                    yield at(early.place, bring.place, source.at(number),
+                             text=f"{early.id} listens on {address}, which {bring.id} brings later: it does not start")
+
+
+@rule("listens-for-itself", "the database's manual: bind-address, listen_addresses", BY_MOVE)
+def for_itself(original: Original, _budget: float) -> Iterator[Finding]:
+    """A database that only its own node can ask, with an address for others."""
+    cib = original.cib
+    # a proxy on the same node asks for all
+    is_asked = cib is None and floating_anywhere(original) and not any(
+        re.search(r"^\s*(backend|listen|upstream)\s", one.source.text, re.MULTILINE) for one in original.own)
+    for source, number, line in lines(original.own):
+        match, said = _FOR_ITSELF.match(line), " ".join(line.partition("#")[0].split())
+        if match and is_asked:
+            yield at(source.at(number), text=f"{said}: nobody reaches it at the address that moves")
+        kind = DATABASES["pgsql" if "listen_addresses" in line else "postfix" if "inet_" in line else "mysql"]
+        for part in cib.resources if match and cib else ():
+            near = beside(cib, part)
+            others = [other for other in cib.resources if other.unit in near and other is not part]
+            if kind.fullmatch(part.type.removesuffix(".service")) and any(
+                    other.type in ADDRESSES for other in others) and all(
+                    other.type in (*NO_SERVICE, *STORAGE, "dovecot") for other in others):
+                yield at(source.at(number), text=f"{said}: nobody reaches {part.id} at the address that "
+                                                 "moves with it")
+
+
+@rule("serves-its-own-node", "the daemon's own manual: interface, bind, listen-on", BY_MOVE)
+def own_node(original: Original, _budget: float) -> Iterator[Finding]:
+    """The one daemon that an address is for, and it listens to its node alone. Beside others it may be for these."""
+    daemons = {one.base for one in original.own if not one.source.text.startswith("#!")}
+    there = sorted(floating_anywhere(original))
+    if original.cib is None and len(daemons) == 1 and there:
+        told = [(source.at(number), line) for source, number, line in lines(original.own) if _LISTENS_SO.match(line)]
+        if told and all(_LISTENS_ALONE.match(line) for _, line in told):
+            yield at(*(place for place, _ in told), text="it listens to its own node alone: nobody reaches it at "
+                                                         f"{', '.join(there)}")
+    for one in original.cib.resources if original.cib else ():
+        near = [other for other in original.cib.resources if other is not one and other.unit in beside(
+            original.cib, one)] if WEB.match(one.type) and one.type != "haproxy" else []
+        told = [(source.at(number), line) for source, number, line in lines(original.own) if _WEB_LISTENS.match(line)]
+        if any(other.type in ADDRESSES for other in near) and told and all(
+                other.type in (*NO_SERVICE, *STORAGE) for other in near) and all(
+                    _WEB_ALONE.match(line) for _, line in told):
+            yield at(*(place for place, _ in told), text=f"{one.id} listens to its own node alone: nobody reaches "
+                                                         "it at the address that moves with it")

@@ -1,0 +1,100 @@
+"""What the nodes start by themselves when they boot, though it is the cluster's: it runs, or is mounted, on all."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.adopt.finding import BY_MOVE, BY_RETURN, Finding, at, cib_rule, rule
+from fenceline.config.adopt.handed import lines
+from fenceline.config.adopt.original import Original
+from fenceline.config.lint.addresses import floating_anywhere
+
+#: Units that do what an agent does under another name.
+_UNITS = {"apache": ("httpd", "apache2"), "mysql": ("mysql", "mysqld", "mariadb"), "mariadb": ("mariadb", "mysql"),
+          "pgsql": ("postgresql",), "nfsserver": ("nfs-server", "nfs", "nfs-kernel-server"), "drbd": ("drbd",)}
+_SWITCHES = re.compile(r"\b(?:systemctl\s+(?:--\S+\s+)*(enable|reenable|disable|mask)|update-rc\.d|chkconfig)\s+"
+                       r"([^;|&\n\"'#]+)")
+#: Files by which a node does something by itself, and what they may do there.
+_ITSELF = re.compile(r"logrotate|cron|rc\.local|monit")
+_STARTS = re.compile(r"systemctl\s+(?:-\S+\s+)*(?:start|restart)\s+([\w@.-]+)|service\s+([\w@.-]+)\s+(?:start|restart)|"
+                     r"init\.d/([\w-]+)\s+(?:start|restart)")
+_NETWORK = re.compile(r"ifcfg-|network/interfaces|interfaces\.d|netplan|\.network$|\.nmconnection$|rc\.local")
+_OFF = frozenset({"off", "disable", "mask", "remove", "--del"})
+
+
+def _units(resources: Iterable[Primitive]) -> dict[str, str]:
+    """{a unit of systemd: which of ``resources`` starts it}"""
+    return {name: one.id for one in resources
+            for name in (one.type.removesuffix(".service"), *_UNITS.get(one.type, ()))}
+
+
+@cib_rule("enabled-at-boot", "Pacemaker Explained: what the cluster manages must not be started by the system",
+          BY_RETURN)
+def enabled(original: Original, _budget: float) -> Iterator[Finding]:
+    """A unit that a script enables, and does not disable later, though the cluster has it as a resource."""
+    units = _units(original.cib.resources)
+    found: dict[str, str] = {}
+    for source, number, line in lines(original.files):
+        for match in _SWITCHES.finditer(line.partition("#")[0]):
+            words = [match[1] or "", *match[2].split()]
+            for name in (word.removesuffix(".service") for word in words[1:]):
+                if name in units and _OFF & set(words):
+                    found.pop(name, None)
+                elif name in units:
+                    found[name] = source.at(number)
+    for name, place in found.items():
+        yield at(place, text=f"{name} is started by every node that boots, and is the cluster's ({units[name]}): it "
+                             "runs where it must not")
+
+
+@cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", BY_MOVE)
+def beside(original: Original, _budget: float) -> Iterator[Finding]:
+    """A service that something else starts on the node which is not to have it."""
+    units = _units(one for one in original.cib.resources if one.cloned is None)
+    for source, number, line in lines(one for one in original.own if _ITSELF.search(one.on_node or one.name)):
+        for match in _STARTS.finditer(line.partition("#")[0]):
+            name = next(filter(None, match.groups())).removesuffix(".service")
+            if name in units:
+                yield at(source.at(number), text=f"{match[0]}: that starts {name} ({units[name]}) where it must "
+                                                 "not run, too: try-restart, or reload, does not")
+
+
+@rule("address-at-boot", "Pacemaker, keepalived: the address that moves is configured by nobody else", BY_RETURN)
+def address(original: Original, _budget: float) -> Iterator[Finding]:
+    """An address that moves, and that the node's own network has as well."""
+    there = floating_anywhere(original)
+    for source, number, line in lines(one for one in original.own if _NETWORK.search(one.on_node or one.name)):
+        match = re.match(r"\s*(?:(?:IPADDR|Address)\d*[=\s]+\"?([\d.]+)|addresses:|-\s|ip\s+a\w*\s+add\s)(.*)", line,
+                         re.IGNORECASE)
+        # others without their prefix are routers and name servers
+        mine = there & {match[1], *re.findall(r"(?<![\d.])([\d.]+)/\d", match[2])} if match else set()
+        if mine and not re.search(r"\blo\b", f"{line} {source.name}"):
+            yield at(source.at(number), text=f"{mine.pop()} moves, and every node that boots with this file has it: "
+                                             "two have it at once")
+
+
+@cib_rule("container-at-boot", "docker run, podman run: --restart; ocf_heartbeat_docker(7): run_opts", BY_RETURN)
+def restarted(original: Original, _budget: float) -> Iterator[Finding]:
+    """A container that its engine starts by itself."""
+    for one in original.cib.resources:
+        match = re.search(r"--restart[= ](always|unless-stopped)", one.value("run_opts"))
+        if one.type in ("docker", "podman") and match:
+            yield at(one.parameters["run_opts"][1], text=f"{one.id}: {match[0]}: a node that boots starts the "
+                                                         "container beside the cluster: it runs on two nodes")
+
+
+@cib_rule("mounted-at-boot", "fstab(5): noauto; Pacemaker Explained", BY_RETURN)
+def mounted(original: Original, _budget: float) -> Iterator[Finding]:
+    """A line of fstab for a file system that the cluster mounts on one node."""
+    mounts = {one.value("directory").rstrip("/"): one for one in original.cib.resources if one.type == "Filesystem"
+              and one.cloned is None and len(one.value("directory")) > 1}
+    for source, number, line in lines(original.files):
+        match = re.search(r"(?:^|[\"'\s])[\w=/.:-]+\s+(/\S+)\s+[a-z]\w+\s+([\w=,.-]+)(?:\s+\d)?", line)
+        told = match and mounts.get(match[1].rstrip("/"))
+        if told and ("fstab" in line or "fstab" in source.name) and not line.lstrip().startswith("#") \
+                and "noauto" not in match[2].split(","):
+            yield at(source.at(number),
+                     text=f"{match[1]} is mounted by every node that boots (fstab without noauto), and is the "
+                          f"cluster's ({told.id}): two nodes have it at once")

@@ -1,0 +1,37 @@
+"""Utilization: what a resource needs, and the nodes have."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.adopt.cibview import number
+from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
+from fenceline.config.adopt.original import Original
+from fenceline.config.convert.cibvalues import Settings
+
+
+@cib_rule("no-room", "Pacemaker Explained, Utilization and Placement Strategy", BY_LOSS)
+def no_room(original: Original, _budget: float) -> Iterator[Finding]:
+    """A resource that is larger than each node, or needs what none has."""
+    cib = original.cib
+    told = original.option("placement-strategy")
+    if told is None or told.value.lower() == "default":
+        needs = [place for one in cib.resources for _, place in cib.settings(one.element, "utilization").values()]
+        if needs and any(cib.settings(node, "utilization") for node in cib.nodes.values()):
+            yield at(*([told.place] if told else []), *needs[:1],
+                     text=f"placement-strategy is {told.value if told else 'not set'}: nobody looks at utilization, "
+                          "and after a failover a node may get more than it has")
+        return
+    nodes: dict[str, Settings] = {name: cib.settings(node, "utilization") for name, node in cib.nodes.items()}
+    words = {word for has in nodes.values() for word in has}
+    for one in cib.resources:
+        for word, (need, place) in cib.settings(one.element, "utilization").items():
+            most = max((number(has[word][0]) for has in nodes.values() if word in has), default=0)
+            fit = [name for name, has in nodes.items() if word in has and number(has[word][0]) >= number(need)]
+            if number(need) > most:
+                has = f"no node has more than {most}" if word in words else \
+                    f"no node says how much of that it has (but of {', '.join(sorted(words)) or 'nothing'})"
+                yield at(place, text=f"{one.id} needs {word}={need}, and {has}: it runs nowhere")
+            elif len(fit) == 1 and len(nodes) > 1 and one.cloned is None:
+                yield at(place, text=f"{one.id} needs {word}={need}, which {fit[0]} alone has: when that is lost, it "
+                                     "runs nowhere")

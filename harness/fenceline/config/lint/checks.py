@@ -1,0 +1,178 @@
+"""keepalived's checks against what they are to tell, and against what its own scripts do."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import PurePosixPath
+
+from fenceline.config.adopt.alike import nearly
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Finding, at, rule
+from fenceline.config.adopt.handed import Handed
+from fenceline.config.adopt.original import File, Original
+from fenceline.config.convert.blocks import Directive
+from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.convert.keepalivedtext import misspelt_ids
+from fenceline.config.lint.addresses import floating_anywhere, own_addresses
+from fenceline.config.lint.keepalived import Instance, defined, instances, script_of
+
+ADDRESS = re.compile(r"(?<![\d.])\d+\.\d+\.\d+\.\d+(?![\d.])")
+#: Daemons that stand behind a floating address, as their processes are called.
+DAEMONS = ("haproxy", "nginx", "apache2", "httpd", "mysqld", "mariadbd", "postgres", "postmaster", "named", "unbound",
+           "squid", "varnishd", "traefik", "envoy", "dnsmasq", "postfix", "dovecot", "slapd", "redis-server",
+           "memcached", "pgbouncer", "proxysql", "maxscale", "keepalived", "caddy", "dnsdist", "kube-apiserver")
+_PROCESS = re.compile(r"(?:killall\s+-0|pidof|pgrep(?:\s+-\S+)*|systemctl\s+(?:-\S+\s+)*(?:is-active|status)"
+                      r"(?:\s+-\S+)*)\s+([\w.@-]+)")
+#: The command, not a page that is called so, nor what a database's client is told.
+_PINGS = re.compile(r"(?:^|[;&|(`\"']|\b(?:if|then|do|while|until|exec|sudo|timeout\s+\S+)\s|!\s)\s*"
+                    r"(?:[\w/.-]*/)?(?:f|arp|hp)?ping6?\s", re.MULTILINE)
+#: What asks a service, and where.
+_ASKS = re.compile(r"\b(?:curl|wget|n(?:et)?cat|nc|telnet|mysql|mysqladmin|psql|pg_isready|redis-cli)\s[^\n;|&]*?"
+                   r"(?<![\d.])(\d+\.\d+\.\d+\.\d+)(?![\d.])")
+_STOPS = re.compile(r"(?:systemctl|service|rc-service)\s+(?:(?:-\S+\s+)*stop\s+([\w@.-]+)|([\w@.-]+)\s+stop)|"
+                    r"init\.d/([\w-]+)\s+stop")
+
+
+def _commands(original: Original) -> Iterator[tuple[File, Directive, str, str]]:
+    """(file, the check, the place of its command, the command with the text of the script that it runs)"""
+    for one in original.keepalived:
+        for block in one.root.all("vrrp_script", "vrrp_track_process", "track_process"):
+            told = block.last("script", "process")
+            if block.body is not None and told is not None:
+                file = script_of(original, told.value)
+                lines = [line for line in (file.source.text.splitlines() if file else ()) if line.lstrip()[:1] != "#"]
+                yield one, block, one.at(told), "\n".join((told.value, *lines))
+
+
+@rule("check-pings-itself", "keepalived.conf(5), vrrp_script: a machine outside, as a router", BY_LOSS)
+def pings_itself(original: Original, _budget: float) -> Iterator[Finding]:
+    """A director that asks itself, or its partner, whether clients reach it."""
+    moved, own = floating_anywhere(original), own_addresses(original)
+    for _, block, place, text in _commands(original):
+        told = ADDRESS.findall(text) if _PINGS.search(text) else []
+        if told and all(address in moved | own or address.startswith("127.") for address in told):
+            whose = "the address that moves" if set(told) & moved else "the director's own" if told[0].startswith(
+                "127.") else "a director"
+            why = "that answers itself, and its partner fails when it is dead" if whose == "a director" else \
+                "it always answers who has it, and says nothing of the network"
+            yield at(place, text=f"{block.value} pings {' '.join(dict.fromkeys(told))}, which is {whose}: {why}")
+        elif asked := [match[1] for match in _ASKS.finditer(text) if match[1] in moved]:
+            yield at(place, text=f"{block.value} asks {asked[0]}, which is the address that moves: who does not have "
+                                 "it asks the other director: both fail when the service there is dead, and nobody is "
+                                 "the better one")
+
+
+@rule("check-of-no-daemon", "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process", BY_KILL)
+def no_daemon(original: Original, _budget: float) -> Iterator[Finding]:
+    """A process that is called otherwise: it is never there."""
+    for _, block, place, text in _commands(original):
+        names = _PROCESS.findall(text) if "process" not in block.name else [
+            PurePosixPath(text.split()[0].strip("\"'")).name]
+        for name in dict.fromkeys(one.removesuffix(".service") for one in names):
+            near = nearly(name, DAEMONS)
+            if near and not near.startswith(name):  # mariadb is the unit of mariadbd
+                yield at(place, text=f"{block.value} looks for {name}: the daemon is called {near}: the check "
+                                     "always fails")
+
+
+@rule("check-of-what-is-stopped", "keepalived.conf(5), notify_backup; track_script: without a weight it is a fault",
+      BY_LOSS)
+def of_stopped(original: Original, _budget: float) -> Iterator[Finding]:
+    """A service that is stopped on the standby, whose check keeps the standby out."""
+    found: dict[str, dict[str, None]] = {}
+    for one in (one for told in instances(original).values() for one in told):
+        for script, place, lines in _notified(original, one):
+            for match in _STOPS.finditer(lines):
+                name = next(filter(None, match.groups())).removesuffix(".service")
+                if any(re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", _text(original, check))
+                       for check in _asked(original, one)):
+                    where = script.source.at(lines[:match.start()].count("\n") + 1) if script else place
+                    found.setdefault(name, {}).update(dict.fromkeys((where, place)))
+    for name, places in found.items():
+        yield at(*places, text=f"{name} is stopped on who is not master, and a check without a weight wants it: that "
+                               "is a fault there, and the standby never takes over")
+
+
+@rule("master-stops-service", "keepalived.conf(5), notify_master: run when it becomes master", BY_LOSS)
+def stopped_by_master(original: Original, _budget: float) -> Iterator[Finding]:
+    """A director that stops what it is to serve when it takes the addresses."""
+    for one in (one for told in instances(original).values() for one in told):
+        for told in (told for block in (one.block, one.synced or one.block) for told in block.all("notify_master")):
+            script = script_of(original, told.value)
+            text = script.source.text if script and not re.search(r"\bcase\b|\$\{?[1-9]", script.source.text) else \
+                "" if script else told.value
+            for match in _STOPS.finditer(text):
+                name = next(filter(None, match.groups())).removesuffix(".service")
+                if name in DAEMONS and not re.search(rf"\bstart\s+{re.escape(name)}|{re.escape(name)}\s+start", text):
+                    yield at(one.file.at(told), text=f"{one.block.words[1]}: who becomes master stops {name}: the "
+                                                     "addresses are there, and nobody answers")
+
+
+def _notified(original: Original, one: Instance) -> Iterator[tuple[Handed | None, str, str]]:
+    """(the script, where it is named, what it does) of all that is run when ``one`` is no longer master."""
+    blocks = [one.block, *([one.synced] if one.synced else [])]
+    for told in (told for block in blocks for told in block.all("notify", "notify_backup", "notify_fault")):
+        script = script_of(original, told.value)
+        yield script, one.file.at(told), script.source.text if script else told.value
+
+
+def _asked(original: Original, one: Instance) -> Iterator[Directive]:
+    """The checks whose failure is a fault of ``one``."""
+    for word, tag in (("track_script", "vrrp_script"), ("track_process", "vrrp_track_process")):
+        for tracked in one.block.inside(word):
+            found = defined(original, one.file, tag, tracked.name)
+            weight = found[1].last("weight") if found else None
+            if found and "weight" not in tracked.words and (weight is None or weight.value == "0"):
+                yield found[1]
+
+
+def _text(original: Original, check: Directive) -> str:
+    told = check.last("script", "process")
+    script = script_of(original, told.value) if told else None
+    return f"{told.value if told else ''} {script.source.text if script else ''}"
+
+
+@rule("check-on-some-only", "keepalived.conf(5), track_script: of each director", BY_KILL)
+def on_some(original: Original, _budget: float) -> Iterator[Finding]:
+    """A director that does not look at what all others do: it takes the addresses with a dead service."""
+    for name, told in instances(original).items():
+        tracked = [{inner.name for block in (one.block, one.synced or one.block)
+                    for inner in block.inside("track_script", "track_process")}
+                   for one in told]
+        for one, mine in zip(told, tracked, strict=True):
+            others = [its for its in tracked if its is not mine]
+            missing = set.intersection(*others) - mine if others else set()
+            # who alone is told to start the service when it takes the addresses can't look at it before
+            if [other for other in told if any(other.block.all("notify", "notify_master"))] == [one]:
+                continue
+            if missing and not mine - set().union(*others):  # one that is called otherwise is told
+                yield at(one.at("track_script", "track_process"),
+                         text=f"{name}: {' and '.join(sorted(missing))} is tracked by the others, and not here: this "
+                              "director takes, or keeps, the addresses when the service is dead")
+
+
+@rule("condition-unknown", "keepalived.conf(5), conditional configuration: @config-id; keepalived -i", BY_LOSS)
+def condition(original: Original, _budget: float) -> Iterator[Finding]:
+    """A line that is meant for a director which is called otherwise."""
+    for one in original.files:
+        for name, (meant, line) in misspelt_ids(one.source.text).items() if one.kind == "keepalived.conf" else ():
+            yield at(one.source.at(line), text=f"@{name}: no director is called so (but {meant}): nobody reads this "
+                                               "line")
+
+
+@rule("slow-check", "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop", BY_KILL)
+def slow_check(original: Original, budget: float) -> Iterator[Finding]:
+    """A check that comes later than the service may be away."""
+    tracked = {inner.name for told in instances(original).values() for one in told
+               for inner in one.block.inside("track_script")}
+    for one in original.keepalived:
+        for block in one.root.all("vrrp_script", "virtual_server"):
+            told = block.last("interval", "delay_loop")
+            fall = block.last("fall")
+            more = [one.at(fall)] if fall and fall.value.isdigit() and int(fall.value) > 1 else []
+            if told is None or (block.name == "vrrp_script" and block.value not in tracked):
+                continue
+            wait = (seconds(told.value) or 0.0) * (int(fall.value) if fall and fall.value.isdigit() else 1)
+            if wait > max(budget, 30.0):
+                yield at(one.at(told), *more, text=f"{' '.join(block.words)}: {wait:g} s until a failure is noticed, "
+                                                   f"and the budget is {budget:g} s")

@@ -1,0 +1,116 @@
+"""Databases that copy themselves, by their own files: what Galera refuses, whom PostgreSQL and Redis let in."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.handed import lines
+from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.plainfiles import read_ini
+from fenceline.config.convert.names import is_address
+from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, own_addresses
+from fenceline.config.lint.replicas import replicated
+
+#: {a word: (what it must be for Galera, what follows otherwise)}
+_GALERA = {"binlog_format": ("row", "the nodes get other records than the one that was written to"),
+           "default_storage_engine": ("innodb", "tables of another kind are not copied"),
+           "innodb_autoinc_lock_mode": ("2", "writes on two nodes lock each other out"),
+           "wsrep_on": ("on", "nothing is copied")}
+_ON = {"1": "on", "true": "on", "yes": "on", "0": "off", "2": "2"}
+
+
+@rule("galera-refuses", "MariaDB, Galera Cluster: mandatory options", BY_LOSS)
+def galera(original: Original, _budget: float) -> Iterator[Finding]:
+    """Options by which the nodes of a Galera cluster part. A replica by statements has the same trouble."""
+    copies = original.cib is not None and any(
+        one.type in ("mysql", "mariadb") and one.cloned is not None and original.cib.is_promotable(one.cloned.get("id"))
+        for one in original.cib.resources)
+    for file in original.own:
+        told = {word.replace("-", "_"): pair for (_, word), pair in read_ini(file).told.items()}
+        is_galera = any(word.startswith("wsrep_") for word in told)
+        for word, (wanted, why) in _GALERA.items() if is_galera or copies else ():
+            value, place = told.get(word, ("", ""))
+            if not value or value.lower() == wanted or _ON.get(value.lower()) == wanted:
+                continue
+            if is_galera or (word == "binlog_format" and value.lower() == "statement"):
+                yield at(place, text=f"{word} is {value}, and must be {wanted.upper()} where nodes copy each other: "
+                                     f"{why}")
+
+
+@rule("galera-for-itself", "MariaDB: bind-address", BY_DEATH)
+def for_itself(original: Original, _budget: float) -> Iterator[Finding]:
+    """A proxy that asks for databases which listen to their own node alone."""
+    asked = any(re.search(r"^\s*server\s+\S+\s+(?!127\.|localhost)\S+:3306\b", one.source.text, re.MULTILINE)
+                for one in original.own)
+    for file in original.own if asked and original.cib is None else ():
+        for (_, word), (value, place) in read_ini(file).told.items():
+            if word.replace("_", "-") == "bind-address" and value in ("127.0.0.1", "localhost", "::1"):
+                yield at(place, text=f"bind-address is {value}, and the proxy asks at the nodes' own addresses: nobody "
+                                     "answers")
+
+
+@cib_rule("replica-not-let-in", "PostgreSQL: pg_hba.conf, replication; max_wal_senders, synchronous_standby_names",
+          BY_LOSS)
+def not_let_in(original: Original, _budget: float) -> Iterator[Finding]:
+    """A replica that the promoted instance sends away, or one that is waited for and never comes."""
+    databases = replicated(original)
+    own = {one for one in own_addresses(original) | floating_anywhere(original) if is_address(one) and ":" not in one}
+    for file in original.own:
+        told = [(source.at(number), line.partition("#")[0].split()) for source, number, line in lines([file])]
+        hosts = [(place, words) for place, words in told if len(words) > 4 and re.match("host", words[0])
+                 or words[:1] == ["local"]]
+        copies = [(place, words) for place, words in hosts if words[0] != "local"
+                  and "replication" in words[1].split(",")]
+        if databases and len(hosts) > 1 and not copies:
+            yield at(hosts[-1][0], text=f"no host may connect for replication (all does not mean that): no replica of "
+                                        f"{databases[0].id} ever follows")
+        networks = [net for _, words in copies if (net := ipv4_network(words[3]))]
+        if databases and own and copies and len(networks) == len(copies) and not any(
+                ipaddress.IPv4Address(one) in net for one in own for net in networks):
+            yield at(*(place for place, _ in copies),
+                     text=f"replication is let in from {', '.join(map(str, networks))}, and no node has an address "
+                          f"there: no replica of {databases[0].id} ever follows")
+        for (_, word), (value, place) in read_ini(file).told.items():
+            if word == "max_wal_senders" and databases and value.isdigit() and 0 < int(value) < len(
+                    original.members) - 1:
+                yield at(place, text=f"max_wal_senders is {value}, and there are {len(original.members) - 1} replicas: "
+                                     "one of them never follows")
+            if word == "synchronous_standby_names" and value:
+                names = set(re.findall(r"[A-Za-z_][\w.-]*", re.sub(r"\b(FIRST|ANY)\b", "", value)))
+                wanted = names & set(original.members) if not databases else names
+                if names and (wanted and not databases or databases and not names & set(original.members)) and any(
+                        one.type.startswith(("pgsql", "postgresql")) for one in original.cib.resources):
+                    yield at(place, text=f"each write waits for {', '.join(sorted(names))}, and no such replica "
+                                         "connects: writes hang for ever")
+
+
+@cib_rule("redis-for-itself", "redis.conf: bind, port; ocf_heartbeat_redis(7): port", BY_LOSS)
+def redis(original: Original, _budget: float) -> Iterator[Finding]:
+    """A Redis that its replicas, or its own agent, do not find."""
+    told = next((one for one in original.cib.resources if one.type == "redis"), None)
+    files = [one for one in original.own if told is not None and "redis" in (one.on_node or one.name)]
+    for source, number, line in lines(files):
+        match = re.match(r"\s*(bind|port|requirepass|replicaof|slaveof|min-(?:replicas|slaves)-to-write|save)\s+"
+                         r"(.+?)\s*$", line)
+        if match and match[1] == "requirepass" and not re.search(r"^\s*masterauth\s", source.text, re.MULTILINE):
+            yield at(source.at(number), text="requirepass without masterauth: replicas are sent away by the promoted "
+                                             "one, and have none of its records")
+        elif match and match[1].endswith("to-write") and match[2].isdigit() and int(match[2]) > len(
+                original.members) - 2:
+            yield at(source.at(number), text=f"{match[0].strip()}, and with one of {len(original.members)} nodes lost "
+                                             "there are fewer: nobody can write after a failover")
+        elif match and match[0].strip() == 'save ""' and not re.search(r"^\s*appendonly\s+yes", source.text, re.M):
+            yield at(source.at(number), text=f"{told.id} keeps nothing on a disk: started again in its place it is "
+                                             "empty, and so are its replicas")
+        elif match and match[1] in ("replicaof", "slaveof"):
+            yield at(source.at(number), text=f"{match[0].strip()}: {told.id} says who follows whom; after a failover "
+                                             "that is a node which may be lost")
+        elif match and match[1] == "bind" and not re.sub(r"-?(127\.[\d.]+|::1|localhost)", "", match[2]).strip():
+            yield at(source.at(number), text=f"bind {match[2]}: neither replicas nor clients reach {told.id}")
+        elif match and match[1] == "port" and match[2] != told.value("port", "6379"):
+            yield at(source.at(number), told.place,
+                     text=f"port {match[2]}, and {told.id} asks port {told.value('port', '6379')}: its monitor "
+                          "finds nobody")

@@ -1,0 +1,189 @@
+"""Fencing devices one by one: whom each believes that it fences, and whether the node is off when it says so."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.cibview import Cib, Primitive
+from fenceline.config.adopt.fencetimes import BY_KEYS, hosts, is_sbd, single
+from fenceline.config.adopt.finding import BY_HANG, BY_RETURN, BY_SPLIT, Finding, at, cib_rule
+from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.outlets import PDUS
+from fenceline.config.convert.cibvalues import is_true
+from fenceline.config.convert.fencedevices import IPMI
+from fenceline.config.convert.fencelevels import devices_in
+from fenceline.config.lint.addresses import floating
+from fenceline.config.lint.levels import targets_of
+
+#: Agents that ask the one machine that their address is in.
+BMCS = (*IPMI, "fence_redfish", "fence_ilo", "fence_ilo2", "fence_ilo_ssh", "fence_ilo3_ssh", "fence_ilo4_ssh",
+        "fence_ilo5_ssh",
+        "fence_drac", "fence_drac5", "fence_rsa", "fence_amt", "fence_amt_ws", "external/riloe", "external/drac5",
+        "external/ibmrsa", "external/ibmrsa-telnet")
+
+
+def is_pdu(agent: str) -> bool:
+    """Whether ``agent`` switches outlets."""
+    return agent in PDUS or re.match(
+        r"fence_(apc|eaton|wti|raritan|ipdu|emerson|tripplite|powerman|cyberpower|lpar_pdu)|external/(rackpdu|ippower)|"
+        r"apcmaster", agent) is not None
+
+
+def fences(cib: Cib) -> bool:
+    """Whether fencing is on, and there is a device."""
+    return cib.is_on("stonith-enabled", True) and bool(cib.devices)
+
+
+def _address(device: Primitive) -> tuple[str, str, str]:
+    """(host, port, plug) that a device asks."""
+    host = next((value for word in ("ip", "ipaddr", "ilo_hostname", "ip_address") if (value := device.value(word))), "")
+    return host, device.value("ipport"), device.value("port") or device.value("plug")
+
+
+@cib_rule("one-bmc-for-all", "fence_ipmilan(8): ip; a BMC switches the machine that it is in", BY_HANG)
+def one_bmc(original: Original, _budget: float) -> Iterator[Finding]:
+    """A BMC that is said to fence several nodes: it always switches its own."""
+    cib = original.cib
+    members = {name.split(".")[0] for name in original.members}
+    seen: dict[tuple[str, str, str], Primitive] = {}
+    links = {one.value for node in (nodes_of(original.corosync) if original.corosync else ())
+             for one in node.body or () if one.name.startswith("ring")}
+    for device in cib.devices if fences(cib) else ():
+        if device.type not in BMCS or not _address(device)[0]:
+            continue
+        told = [host for host in hosts(device) if host.split(".")[0] in members]
+        if _address(device)[0] in links:
+            yield at(next(device.parameters[word][1] for word in ("ip", "ipaddr") if word in device.parameters),
+                     text=f"{device.id} ({device.type}) asks {_address(device)[0]}, a node's own address: a BMC has "
+                          "another, and who is lost does not answer there")
+        if len(told) > 1:
+            yield at(device.parameters.get("pcmk_host_list", ("", device.place))[1], device.place,
+                     text=f"{device.id} ({device.type}) has one address, and is to fence {' and '.join(told)}: a BMC "
+                          "switches the machine that it is in, whoever is to be fenced")
+        elif not told and not hosts(device) and len(members) > 1 and not device.type.startswith("external/") \
+                and device.value("pcmk_host_check") != "none":
+            yield at(device.place, text=f"{device.id} ({device.type}) does not say whom it fences (pcmk_host_list): "
+                                        "Pacemaker asks it for the power of any node, it answers with its own, and is "
+                                        "used for all of them")
+        twin = seen.setdefault(_address(device), device)
+        if twin is not device and told and set(told) != set(hosts(twin)):
+            yield at(*(one.parameters.get("ip", one.parameters.get("ipaddr", ("", one.place)))[1]
+                       for one in (device, twin)),
+                     text=f"{device.id} and {twin.id} have the same address: one of {' and '.join(told + hosts(twin))} "
+                          "is switched in the place of the other")
+
+
+@cib_rule("power-supplies-apart", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", BY_HANG)
+def supplies(original: Original, _budget: float) -> Iterator[Finding]:
+    """A node with two power supplies, each switched alone: it is never off."""
+    cib = original.cib
+    if not fences(cib):
+        return
+    units = {device.id: device for device in cib.devices if is_pdu(device.type)}
+    levels: dict[str, list[tuple[str, set[str]]]] = {}
+    for one in (one for block in cib.root.all("fencing-topology") for one in block.all("fencing-level")):
+        names = set(devices_in(one))
+        for target in targets_of(cib, original.members, one)[1]:
+            levels.setdefault(target, []).append((cib.at(one), names))
+    for name in original.members:
+        mine = {one.id for one in units.values() if name.split(".")[0] in {host.split(".")[0] for host in hosts(one)}}
+        if len({_address(units[one])[0] for one in mine}) < 2:
+            continue
+        told = [(place, names & mine) for place, names in levels.get(name, []) if names & mine]
+        if any(names == mine for _, names in told):
+            continue
+        if told or name not in levels:
+            yield at(*([place for place, _ in told] or [units[one].place for one in sorted(mine)]),
+                     text=f"{name} has {len(mine)} power supplies ({', '.join(sorted(mine))}), and no level of the "
+                          "fencing topology has them all: when one is switched the other goes on, and the node that is "
+                          "taken for dead runs")
+
+
+@cib_rule("startup-fencing", "Pacemaker Explained, cluster options: startup-fencing", BY_SPLIT)
+def startup(original: Original, _budget: float) -> Iterator[Finding]:
+    """Nodes that were never seen are taken for dead."""
+    told = original.option("startup-fencing")
+    if told is not None and not original.cib.is_on("startup-fencing", True) and original.cib.is_on(
+            "stonith-enabled", True):
+        yield at(told.place, text="startup-fencing is off: at a start a node that nobody has seen is taken for dead, "
+                                  "and its services are started while they may run there")
+    if original.cib.is_on("enable-startup-probes", True) is False:
+        yield at(original.option("enable-startup-probes").place,
+                 text="enable-startup-probes is off: what runs already on a node that joins is not seen, and is "
+                      "started elsewhere, too")
+
+
+@cib_rule("off-is-not-sure", "fence_ipmilan(8): method", BY_HANG)
+def cycled(original: Original, _budget: float) -> Iterator[Finding]:
+    """An agent that says that it is done before it looked."""
+    for device in original.cib.devices if fences(original.cib) else ():
+        if device.value("method").lower() == "cycle":
+            yield at(device.parameters["method"][1], text=f"{device.id}: method=cycle: it tells of success before the "
+                                                          "node is off, and whether it ever was")
+
+
+@cib_rule("not-unfenced", "fence_scsi(8), fence_mpath(8): provides=unfencing", BY_RETURN)
+def not_unfenced(original: Original, _budget: float) -> Iterator[Finding]:
+    """A node whose key was taken from the disk never gets it back. pcs says so itself when it makes the device."""
+    cib = original.cib
+    is_script = any(one.kind == "pcs" for one in original.files)
+    for device in cib.devices if fences(cib) and not is_script else ():
+        if device.type in BY_KEYS and device.meta.get("provides", ("", ""))[0] != "unfencing":
+            yield at(device.place, text=f"{device.id} ({device.type}) has no provides=unfencing: no node registers its "
+                                        "key when it boots: who was fenced never gets at the disk again")
+
+
+def _kind(disk: str) -> tuple[str, str]:
+    """(the folder, the sort of name) of a disk: what two disks have in common that are called in the same way."""
+    folder, _, name = disk.rpartition("/")
+    return folder, name.partition("-")[0]
+
+
+@cib_rule("disk-not-fenced", "fence_scsi(8), fence_mpath(8): devices", BY_HANG)
+def not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
+    """A disk from which the lost node is not shut out."""
+    cib = original.cib
+    keys = [one for one in cib.devices if one.type in BY_KEYS and one.value("devices")]
+    told = {disk for one in keys for disk in re.split(r"[,\s]+", one.value("devices")) if disk}
+    others = any(one not in keys for one in cib.devices)  # they switch the whole node off, maybe
+    for one in cib.resources if fences(cib) and keys and not others else ():
+        disk = re.sub(r"-part\d+$", "", one.value("device")) if one.type == "Filesystem" else ""
+        if disk.startswith("/dev/disk/") and disk not in told and _kind(disk) in map(_kind, told):
+            yield at(*(device.parameters["devices"][1] for device in keys), one.parameters["device"][1],
+                     text=f"{one.id} is on {disk}, and {keys[0].id} shuts the lost node out of "
+                          f"{', '.join(sorted(told))} alone: both may write there")
+
+
+@cib_rule("addresses-stay", "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key", BY_HANG)
+def addresses_stay(original: Original, _budget: float) -> Iterator[Finding]:
+    """Who is shut out of the disks only goes on with its addresses."""
+    cib = original.cib
+    there = floating(cib)
+    if fences(cib) and cib.devices and all(device.type in BY_KEYS for device in cib.devices) and there:
+        yield at(*(one.place for told in there.values() for one in told), remark=True,
+                 text=f"{cib.devices[0].id} takes the disks from a lost node, and leaves it its power: one that only "
+                      f"hung, or was cut off, goes on with {', '.join(there)}, unless its watchdog looks for its key "
+                      "(fence_scsi_check)")
+
+
+@cib_rule("device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", BY_HANG)
+def stopped(original: Original, _budget: float) -> Iterator[Finding]:
+    """A device that somebody switched off."""
+    for device in original.cib.devices if fences(original.cib) else ():
+        value, place = device.meta.get("target-role", ("", ""))
+        if value.lower() == "stopped":
+            whom = hosts(device)
+            yield at(place, text=f"{device.id} is stopped (target-role): nobody uses it to fence "
+                                 f"{' and '.join(whom) or 'anybody'}", node=single(original, whom))
+
+
+@cib_rule("device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", BY_HANG)
+def not_monitored(original: Original, _budget: float) -> Iterator[Finding]:
+    """Nobody hears of a BMC that died, until it is needed."""
+    missing = [device for device in (original.cib.devices if fences(original.cib) else ())
+               if not any(op.interval > 0 for op in device.ops("monitor")) and not is_sbd(device)]
+    if missing and not is_true(original.cib.properties, "maintenance-mode", False):
+        yield at(*(device.place for device in missing), remark=True,
+                 text=f"{', '.join(device.id for device in missing)}: no monitor: a device that is dead is noticed "
+                      "when it is needed")

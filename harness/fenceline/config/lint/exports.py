@@ -1,0 +1,112 @@
+"""What a file server exports by its own file, as exports(5) has it: it must be on what moves, and safe."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.alike import nearly
+from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Finding, at, rule
+from fenceline.config.adopt.handed import lines
+from fenceline.config.adopt.original import Original
+from fenceline.config.lint.addresses import floating_anywhere, network
+from fenceline.config.lint.paths import is_under
+from fenceline.config.lint.storage import mounts
+
+
+def _mounted(original: Original) -> set[str]:
+    """The folders of all file systems that move."""
+    found = {one.value("directory") for one in (original.cib.resources if original.cib else ())
+             if one.type == "Filesystem" and one.cloned is None}
+    found |= {[*word.split("::"), "", ""][2] for one in original.haresources for _, words in one.lines for word in words
+              if word.startswith("Filesystem::")}
+    if original.cluster_conf is not None:
+        found |= {one.get("mountpoint") for one in original.cluster_conf[1].walk() if one.tag == "fs"}
+    return found - {"", "/"}
+
+
+def _exports(original: Original) -> Iterator[tuple[str, str, str]]:
+    """(place, folder, options) of each line of exports, and of each client of cluster.conf."""
+    is_server = any(True for _ in mounts(original)) or original.cluster_conf is not None
+    for source, number, line in lines(original.own if is_server else ()):
+        match = re.match(r"\s*\"?(/[^\s\"]*)\"?\s+(\S*\((?:[^()]*\b(?:rw|ro)\b[^()]*)\).*)", line)
+        if match and not line.lstrip().startswith("#"):
+            yield source.at(number), match[1], match[2]
+    if original.cluster_conf is not None:
+        source, root = original.cluster_conf
+        yield from ((source.at(one.line), "", f"({one.get('options')})") for one in root.walk()
+                    if one.tag == "nfsclient" and one.get("options"))
+
+
+@rule("exports-lose-writes", "exports(5): async", "the active node loses its power while records are written")
+def lossy(original: Original, _budget: float) -> Iterator[Finding]:
+    """A server that says that it has written before it has."""
+    for place, folder, options in _exports(original):
+        if re.search(r"[(,]async[,)]", options):
+            yield at(place, text=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk: "
+                                 "a power cut loses it, and clients don't know")
+
+
+@rule("exports-stay-behind", "exports(5); what moves is on the disk that moves", BY_LOSS)
+def behind(original: Original, _budget: float) -> Iterator[Finding]:
+    """Of several exports one that is on each node's own disk."""
+    folders = _mounted(original)
+    # what is only read may be the same on all nodes
+    told = [(place, folder) for place, folder, options in _exports(original) if folder and "rw" in options]
+
+    def moves(folder: str) -> bool:
+        return any(is_under(folder, one) for one in folders)
+    if any(moves(folder) for _, folder in told):
+        for place, folder in told:
+            if not moves(folder) and not any(one.startswith(f"{folder.rstrip('/')}/") for one in folders):
+                yield at(place, text=f"{folder} is on no file system that moves ({', '.join(sorted(folders))}): the "
+                                     "other node has something else there, or nothing")
+
+
+@rule("exported-twice", "ocf_heartbeat_exportfs(7); exports(5)", BY_MOVE)
+def twice(original: Original, _budget: float) -> Iterator[Finding]:
+    """What an agent exports where it is mounted, and each node's own file exports everywhere."""
+    agents = {one.value("directory").rstrip("/"): one for one in (original.cib.resources if original.cib else ())
+              if one.type == "exportfs" and one.value("directory")}
+    for place, folder, _ in _exports(original):
+        if (one := agents.get(folder.rstrip("/"))) is not None:
+            yield at(place, text=f"{folder} is exported by {one.id}, and by each node's own file, too: the NFS server "
+                                 "has it before it is mounted, and after the agent has stopped, so that it stays busy")
+
+
+def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
+    """Those of an export's clients; a name has none."""
+    with contextlib.suppress(ValueError):
+        yield ipaddress.IPv4Network(spec, strict=False)
+
+
+@rule("exported-to-nobody", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", BY_LOSS)
+def clients(original: Original, _budget: float) -> Iterator[Finding]:
+    """An export for a network that is nearly called as the one where its address is."""
+    moved = [address for address in floating_anywhere(original) if network(address)]
+    there = set(map(network, moved))
+    told = [(one.id, *one.parameters["clientspec"]) for one in (original.cib.resources if original.cib else ())
+            if one.type == "exportfs" and "clientspec" in one.parameters]
+    if original.cluster_conf is not None:
+        source, root = original.cluster_conf
+        told += [(one.get("name"), one.get("target"), source.at(one.line)) for one in root.walk()
+                 if one.tag == "nfsclient" and one.get("target")]
+    served = [one for _, spec, _ in told for one in _networks(spec)]
+    missing = {network(one) for one in moved if not any(ipaddress.IPv4Address(one) in net for net in served)}
+    for name, spec, place in told:
+        mine = network(spec.partition("/")[0]) if "/" in spec else ""
+        if mine and mine not in there and (near := nearly(mine, missing)):
+            yield at(place, text=f"{name} is exported to {spec}, and the address is in {near}: clients there are "
+                                 "refused")
+
+
+@rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", BY_LOSS, of_cib=True)
+def state(original: Original, _budget: float) -> Iterator[Finding]:
+    """A server that moves with its disk, and leaves behind what it knows of its clients."""
+    for one in original.cib.resources:
+        if one.type == "nfsserver" and one.cloned is None and not one.value("nfs_shared_infodir") and any(
+                other.type == "Filesystem" and other.unit == one.unit for other in original.cib.resources):
+            yield at(one.place, remark=True, text=f"{one.id} has no nfs_shared_infodir: what it knows of its clients "
+                                                  "(locks, sessions) stays on the node that is lost")

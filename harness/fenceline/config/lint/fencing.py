@@ -1,0 +1,265 @@
+"""Fencing of a CIB: whether there is any, who survives a split, and whether a device gets its time."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.cibview import short_name
+from fenceline.config.adopt.fencetimes import ASK_ONLY, BY_KEYS, delays, fencing_seconds, hosts, is_sbd, single, waits
+from fenceline.config.adopt.finding import BY_HANG, BY_SPLIT, FINDINGS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.placing import allowed, lets_nobody, scores
+from fenceline.config.convert.cibvalues import points, seconds
+from fenceline.config.convert.fencedevices import TOYS
+from fenceline.config.lint.devices import BMCS, fences
+from fenceline.config.lint.spelling import misspelt
+from fenceline.config.lint.unknown import strange_nodes
+
+_LATE = 60.0  # s; 5 to 30 are usual
+#: Agents that wait for no power to go off.
+_NO_POWER = (*BY_KEYS, "fence_sbd", "fence_kdump", "fence_watchdog", "fence_virt", "fence_xvm", "fence_dummy")
+
+
+@cib_rule("fencing-off", "Pacemaker Explained, Fencing: a cluster without fencing is not supported", BY_SPLIT)
+def fencing_off(original: Original, _budget: float) -> Iterator[Finding]:
+    """stonith-enabled is false, or there is no device."""
+    if not original.cib.is_on("stonith-enabled", True):
+        place = original.option("stonith-enabled").place
+        yield at(place, text="stonith-enabled is false: a lost node is taken for dead without being made so; in a "
+                             "split both sides run the services")
+    elif not original.cib.devices and not original.cib.has_watchdog and not any(
+            " stonith create " in note for note in original.unread):
+        yield at(original.cib.source.at(1), text="fencing is on and there is no device: Pacemaker starts nothing so, "
+                                                 "and recovers nothing")
+
+
+@cib_rule("not-after-fencing", "Pacemaker Explained, resource meta-attributes: requires", BY_HANG)
+def too_soon(original: Original, _budget: float) -> Iterator[Finding]:
+    """A resource that does not wait until the lost node is off."""
+    cib, places = original.cib, {}
+    for one in cib.resources if fences(cib) else ():
+        value, place = one.meta.get("requires", ("", ""))
+        if value.lower() in ("nothing", "quorum") and one.cloned is None and not one.is_remote:
+            places.setdefault((place, value), []).append(one.id)
+    for (place, value), names in places.items():
+        yield at(place, text=f"requires={value} ({', '.join(names)}): it is started before the lost node is fenced, "
+                             "which may still run it")
+
+
+@rule("toy-fencing", "the agent's own metadata: for tests only", BY_HANG)
+def toy_fencing(original: Original, _budget: float) -> Iterator[Finding]:
+    """An agent that switches nothing."""
+    for device in original.cib.devices if original.cib else ():
+        if device.type in TOYS:
+            yield at(device.place, text=f"{device.id}: {device.type} makes no node safe: it is for trying out")
+
+
+@cib_rule("no-fencing-delay", "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay", BY_SPLIT)
+def no_delay(original: Original, _budget: float) -> Iterator[Finding]:
+    """Two nodes, and nobody who waits: they shoot each other."""
+    cib = original.cib
+    if not original.is_two_node or not fences(cib) or all(one.type in BY_KEYS for one in cib.devices):
+        return
+    if points(_property(original, "priority-fencing-delay")) or seconds(_property(original, "priority-fencing-delay")):
+        if not any(points(one.meta.get("priority", ("0", ""))[0]) for one in cib.resources):
+            yield at(original.option("priority-fencing-delay").place,
+                     text="priority-fencing-delay and no resource with a priority: it delays nothing")
+        return
+    told = delays(original)
+    if any(host.lower() not in original.known_nodes and (device.value("pcmk_delay_base") or device.value("delay"))
+           for device in cib.devices for host in hosts(device)):
+        return  # it is for somebody whose name is wrong, which is told
+    if misspelt(original).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
+        return  # it was meant
+    if not any(told.values()) and not any(seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
+        yield at(*(one.place for one in cib.devices),
+                 text=f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no "
+                      "priority-fencing-delay: when the two nodes lose each other, both are shot")
+    elif len(told) == 2 and len(set(told.values())) == 1 and not any(
+            seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
+        yield at(*(one.place for one in cib.devices),
+                 text=f"both nodes have the same delay of {next(iter(told.values())):g} s: they shoot each other all "
+                      "the same, that much later")
+
+
+def _exchanged(original: Original, budget: float) -> set[str]:
+    """The lines of the devices that fence each other's nodes."""
+    return {place for one in FINDINGS["fences-another"](original, budget) for place in one.places}
+
+
+@cib_rule("delay-wrong-way",
+          "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's own node", BY_SPLIT)
+def delay_wrong_way(original: Original, budget: float) -> Iterator[Finding]:
+    """The node that the services prefer is the one that is shot at once."""
+    cib = original.cib
+    if not original.is_two_node or not fences(cib):
+        return
+    told = delays(original)
+    preferred = set()
+    for unit in sorted({one.unit for one in cib.resources}):
+        told_of = scores(original, {unit, *(one.id for one in cib.units[unit])}, promoted=True)
+        best = max((told_of.get(name, 0) for name in original.members), default=0)
+        where = {name for name in original.members if told_of.get(name, 0) == best}
+        preferred |= where if len(where) == 1 else set()
+    if len(told) != 2 or len(preferred) != 1:
+        return
+    if _exchanged(original, budget):
+        return  # whom a device says that it fences is wrong
+    home = next(iter(preferred))
+    other = next((name for name in told if name != home), None)
+    if home in told and other is not None and told[other] > told[home]:
+        places = next(((one.place, one.parameters.get("pcmk_delay_base", ("", one.place))[1]) for one in cib.devices
+                       if other in hosts(one)), (cib.source.at(1),))
+        yield at(*places, text=f"the delay protects {other}, while the services prefer {home}: in a split the node "
+                             "that serves is shot")
+
+
+@cib_rule("device-on-its-own-node",
+          "Red Hat, Configuring and managing high availability clusters: a device that fences one node is kept off it",
+          BY_HANG)
+def on_its_own_node(original: Original, _budget: float) -> Iterator[Finding]:
+    """A device for one node that may run there."""
+    cib = original.cib
+    if not fences(cib):
+        return
+    banned = {one.id: set(original.members) - set(allowed(original, {one.id})) for one in cib.devices}
+    left = set(original.members) - {host for one in cib.devices for host in hosts(one)}  # that is told
+    for device in cib.devices:
+        told = hosts(device)
+        where = allowed(original, {device.id})
+        if any(strange_nodes(original, one) for one in cib.constraints("rsc_location")
+               if device.id in cib.located(one)):
+            continue  # it was meant to be kept off: the name is wrong
+        if not banned[device.id] and any(set(told) < others for others in banned.values()):
+            continue  # the ban stands at another device, which is told
+        if device.type in ASK_ONLY or is_sbd(device):
+            continue  # there is nothing to reach but the node itself, or a disk that all have
+        if left and (banned[device.id] == left or len(cib.devices) == 1):
+            continue  # it is for whom nobody fences: its list is wrong
+        if len(told) == 1 and told[0] in original.members and told[0] in where and len(where) > 1:
+            # it was kept off another one, which is no use
+            wrong = [cib.at(one) for one in cib.constraints("rsc_location") if device.id in cib.located(one)
+                     and points(one.get("score", "0")) < 0]
+            # Pacemaker does without: where no device is kept off any node, nobody forgot it
+            yield at(*wrong, device.place, remark=not any(banned.values()),
+                     text=f"{device.id} fences {told[0]} and may run there: while it does, its monitor tells nothing "
+                          "of whether the others reach it")
+
+
+@cib_rule("device-nowhere", "Pacemaker Explained, Fencing: a device is used by a node on which it is not banned",
+          BY_HANG)
+def nowhere(original: Original, budget: float) -> Iterator[Finding]:
+    """A device that no node may use, a node that no device fences."""
+    cib = original.cib
+    if not fences(cib) or lets_nobody(original):
+        return
+    fenced = {short_name(host) for device in cib.devices for host in hosts(device)}
+    is_whole = {short_name(name) for name in original.members} <= fenced
+    exchanged = _exchanged(original, budget)
+    for device in cib.devices:
+        if exchanged & {place for _, place in device.parameters.values()}:
+            continue
+        bans = [one for one in cib.constraints("rsc_location") if device.id in cib.located(one)]
+        own, where = hosts(device), allowed(original, {device.id})
+        if not bans or len(where) > 1 or (where and where[0] not in own):
+            continue
+        if where and (not is_whole or (len(own) > 1 and device.type in BMCS)):
+            continue  # whom it fences is wrong already
+        others = [one for one in bans if one.get("node") not in own] or bans
+        places = [cib.at(one) for one in (*others, *(one for one in bans if one not in others))]
+        if where:
+            what = f"may be used by {where[0]} alone, which it fences: nobody else can do that"
+        else:
+            what = (f"is banned from every node, so that nobody can use it: {', '.join(own) or 'what it fences'} can't "
+                    "be fenced")
+        yield at(*places, text=f"{device.id} {what}", node=single(original, where or own))
+
+
+@cib_rule("fencing-late", "Pacemaker Explained, Fencing: pcmk_delay_base, pcmk_delay_max, priority-fencing-delay",
+          BY_HANG)
+def late(original: Original, _budget: float) -> Iterator[Finding]:
+    """A head start of minutes, where some seconds decide who survives."""
+    cib = original.cib
+    told = [(word, *device.parameters[word]) for device in cib.devices
+            for word in ("pcmk_delay_base", "pcmk_delay_max", "delay") if word in device.parameters]
+    if (first := original.option("priority-fencing-delay")) is not None:
+        told.append(("priority-fencing-delay", first.value, first.place))
+    for word, value, place in told if fences(cib) else ():
+        waits_ = max((seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0)
+        if waits_ >= _LATE:
+            yield at(place, text=f"{word} is {value}: a lost node is fenced {waits_:g} s later, and nobody takes over "
+                                 "before; it need only be longer than a fencing takes to begin")
+
+
+@cib_rule("nobody-fences", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", BY_HANG)
+def nobody(original: Original, _budget: float) -> Iterator[Finding]:
+    """A member that is in no device's list, and a list that names nobody."""
+    cib = original.cib
+    if not fences(cib) or not cib.devices:
+        return
+    told = {device.id: hosts(device) for device in cib.devices}
+
+    def known_as(name: str) -> str:
+        # Pacemaker compares whole names, in any case of letters; where the CIB has no nodes nobody knows them so well
+        return name.lower() if cib.nodes else short_name(name)
+    names_ = {known_as(name) for name in (*original.members, *original.known_nodes)}
+    strange = {host for names in told.values() for host in names if known_as(host) not in names_}
+    if all(told.values()) and not strange:
+        known = {known_as(host) for names in told.values() for host in names}
+        # a guest is fenced by stopping its machine, a remote node as any other
+        remotes = [one.id for one in cib.resources if one.is_remote]
+        missing = [name for name in (*original.members, *remotes) if known_as(name) not in known]
+        if missing:
+            lists = [cib.devices[0].parameters[word][1] for word in ("pcmk_host_list", "pcmk_host_map")
+                     if word in cib.devices[0].parameters] if len(cib.devices) == 1 else []
+            yield at(*(one.place for one in cib.devices), *lists, text=f"no device fences {' and '.join(missing)}",
+                     node=single(original, missing[:1]))
+    for device in cib.devices:
+        if not told[device.id] and device.value("pcmk_host_check") == "static-list":
+            yield at(device.parameters["pcmk_host_check"][1], text=f"{device.id}: pcmk_host_check is static-list, and "
+                                                                   "there is no list: it fences nobody")
+        strangers = [host for host in told[device.id] if host in strange]
+        if strangers:
+            place = next((place for name, (_, place) in device.parameters.items() if name.startswith("pcmk_host_")),
+                         device.place)
+            yield at(place, text=f"{device.id}: {', '.join(strangers)} is no node of the cluster: it fences "
+                                 "nobody")
+
+
+@cib_rule("stonith-timeout", "Pacemaker Explained, Fencing: stonith-timeout; the agent's power_wait", BY_HANG)
+def too_short(original: Original, _budget: float) -> Iterator[Finding]:
+    """The fencing is given up before the agent can be done."""
+    cib = original.cib
+    if not fences(cib):
+        return
+    told = original.option("stonith-timeout")
+    given = (seconds(told.value) if told else None) or 60.0
+    found: dict[str, tuple[list[str], list[str]]] = {}
+    for device in cib.devices:
+        own = next((name for name in ("pcmk_reboot_timeout", "pcmk_off_timeout") if name in device.parameters), None)
+        time = (seconds(device.value(own)) or given) if own else given
+        needs, sum_ = fencing_seconds(original, device)
+        if time < needs:
+            place = device.parameters[own][1] if own else told.place if told else device.place
+            beside = [device.parameters[name][1] for name in ("power_wait",) if name in device.parameters]
+            places, texts = found.setdefault(place, ([], []))
+            places += beside
+            texts.append(f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} ({device.type}) needs {needs:g} "
+                         f"s: {sum_}: its fencing always fails")
+            continue
+        if device.type == "fence_kdump" and time < (wait := seconds(device.value("timeout", "60")) or 60.0):
+            yield at(device.parameters[own][1] if own else told.place if told else device.place, device.place,
+                     text=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} waits for up to {wait:g} s for a "
+                          "node that writes its memory: it is given up before that, and the dump is cut short")
+        if time < waits(device) and device.type.startswith("fence_") and device.type not in _NO_POWER:
+            yield at(device.parameters[own][1] if own else told.place if told else device.place,
+                     text=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} ({device.type}) waits for up to "
+                          f"{waits(device):g} s until the node is off (power_timeout): it is given up before that")
+    for place, (places, texts) in found.items():
+        yield at(place, *places, text="; ".join(texts))
+
+
+def _property(original: Original, name: str) -> str:
+    told = original.option(name)
+    return told.value if told else ""

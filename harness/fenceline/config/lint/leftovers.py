@@ -1,0 +1,127 @@
+"""What somebody left behind: bans and moves, standby, maintenance, what was stopped by hand."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from datetime import datetime
+
+from fenceline.config.adopt.finding import BY_LOSS, BY_RETURN, Finding, at, cib_rule, rule
+from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.placing import together
+from fenceline.config.convert.cib import until_restart
+from fenceline.config.convert.cibvalues import INFINITY, is_true, points
+from fenceline.config.convert.xmltree import Element, parse_xml
+
+
+def _is_over(constraint: Element) -> bool:
+    """Whether it held until a day that is past (crm_resource --lifetime)."""
+    said = " ".join(f"{one.get('end')} {one.get('text')}" for one in constraint.walk()
+                    if one.tag in ("date_expression", "other_expression"))
+    ends = re.findall(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d", said)
+    return bool(ends) and all(datetime.fromisoformat(end) < datetime.now() for end in ends)  # a day more or less
+
+
+@rule("left-ban", "crm_resource(8): --ban and --move make a constraint, --clear removes it", BY_LOSS)
+def bans(original: Original, _budget: float) -> Iterator[Finding]:
+    """A constraint of a move that was never cleared."""
+    for one in original.cib.constraints("rsc_location") if original.cib else ():
+        name = one.get("id")
+        if name.startswith("drbd-fence-by-handler-"):
+            yield at(original.cib.at(one), text=f"{name} was left by DRBD's fencing of the peer: the other replica was "
+                                                "outdated, and may not be promoted until it is up to date again")
+        if not name.startswith(("cli-ban-", "cli-prefer-", "cli-standby-")):
+            continue
+        where = one.get("node") or next((part.get("value") for part in one.walk() if part.tag == "expression"), "?")
+        is_banned = any(points(part.get("score", "0")) < 0 for part in (one, *one.all("rule")))
+        text = (f"{where} may never run {one.get('rsc')}" if is_banned or name.startswith("cli-ban-") else
+                f"{one.get('rsc')} always goes back to {where}")
+        if _is_over(one):
+            yield at(original.cib.at(one), remark=True,
+                     text=f"{name} was left by a move or a ban whose time is over: it does nothing any more")
+        else:
+            yield at(original.cib.at(one), text=f"{name} was left by a move or a ban that was never cleared: {text}")
+
+
+@rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", BY_LOSS)
+def standby(original: Original, _budget: float) -> Iterator[Finding]:
+    """A node that runs nothing, or is not looked after."""
+    for name, node in original.cib.nodes.items() if original.cib else ():
+        told = original.cib.settings(node, "instance_attributes")
+        for word, means in (("standby", "runs nothing"), ("maintenance", "is not looked after")):
+            if is_true(told, word, False):
+                yield at(told[word][1], text=f"{name} is in {word}: it {means}")
+    source = original.cib.source if original.cib else None
+    for name, word, _, line in until_restart(parse_xml(source)) if source and source.text.lstrip()[:1] == "<" else ():
+        yield at(source.at(line), text=f"{name} is in {word} until it restarts: nothing is taken over there")
+
+
+@rule("never-stays", "Pacemaker Explained, meta attributes: resource-stickiness", BY_RETURN)
+def never_stays(original: Original, _budget: float) -> Iterator[Finding]:
+    """A service that would rather be anywhere else."""
+    places: dict[str, list[str]] = {}
+    for one in original.cib.resources if original.cib else ():
+        value, place = one.meta.get("resource-stickiness", ("", ""))
+        if points(value) < 0:
+            places.setdefault(place, []).append(one.id)
+    for place, names in places.items():
+        yield at(place, text=f"resource-stickiness is less than 0 ({', '.join(names)}): it leaves the node where it is "
+                             "whenever another one may have it")
+
+
+@cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", BY_RETURN)
+def goes_home(original: Original, _budget: float) -> Iterator[Finding]:
+    """A service that is to stay where it is, and prefers a node to everything."""
+    cib = original.cib
+    for told in cib.constraints("rsc_location"):
+        mine = [one for name in cib.located(told) for one in cib.units.get(name, ())]
+        stays = [one for one in mine if points(one.meta.get("resource-stickiness", ("", ""))[0]) > 0]
+        sticky = sum(points(one.meta["resource-stickiness"][0]) for one in stays)
+        score = points(told.get("score"))
+        # each has 1 where nobody said anything: pcs gives it to every new cluster
+        is_firm = score >= INFINITY or score > sticky > len(stays)
+        if stays and is_firm and told.get("node") and not told.get("id").startswith("cli-"):
+            than = "everything" if score >= INFINITY else f"others by {score}, more than the {sticky} of where it is"
+            yield at(cib.at(told), remark=True,
+                     text=f"{stays[0].unit} prefers {told.get('node')} to {than}, and its resource-stickiness means "
+                          "nothing: it moves again, and is away again, when that node returns")
+
+
+@cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", BY_RETURN)
+def balanced(original: Original, _budget: float) -> Iterator[Finding]:
+    """Several services that nothing keeps where they are: they are dealt out anew when a node returns."""
+    cib = original.cib
+    placed = {name for one in cib.constraints("rsc_location") for name in cib.located(one)}
+    kept = {one.unit for one in cib.resources if points(one.meta.get("resource-stickiness", ("0", ""))[0])}
+    free = [parts for unit, parts in together(cib).items() if unit not in cib.clones.keys() | cib.tied | kept
+            and not placed & {unit, *(one.id for one in parts)}]
+    if len(free) > 1 and len(original.members) > 1:
+        yield at(*(parts[0].place for parts in free), remark=True,
+                 text=f"{' and '.join(parts[0].unit for parts in free)} have no resource-stickiness: Pacemaker deals "
+                      "them out evenly: when a lost node returns one of them is moved there, and is away again")
+
+
+@rule("left-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", BY_LOSS)
+def maintenance(original: Original, _budget: float) -> Iterator[Finding]:
+    """The whole cluster is left alone."""
+    for word, means in (("maintenance-mode", "does nothing"), ("stop-all-resources", "runs nothing")):
+        if original.cib is not None and original.cib.is_on(word, False):
+            yield at(original.option(word).place, text=f"{word} is on: the cluster {means}")
+
+
+@rule("left-stopped", "Pacemaker Explained, meta attributes: target-role, is-managed", BY_LOSS)
+def stopped(original: Original, _budget: float) -> Iterator[Finding]:
+    """A resource that was stopped or let go by hand."""
+    places: dict[str, list[str]] = {}
+    for one in original.cib.resources if original.cib else ():
+        value, place = one.meta.get("target-role", ("", ""))
+        if value.lower() == "stopped":
+            places.setdefault(place, []).append(f"{one.id} is stopped (target-role)")
+        if value.lower() in ("slave", "unpromoted") and one.cloned is not None:
+            places.setdefault(place, []).append(f"{one.id} is never promoted (target-role={value})")
+        if "is-managed" in one.meta and not is_true(one.meta, "is-managed", True):
+            places.setdefault(one.meta["is-managed"][1], []).append(f"{one.id} is not managed (is-managed=false)")
+        if is_true(one.meta, "maintenance", False):
+            places.setdefault(one.meta["maintenance"][1], []).append(f"{one.id} is in maintenance")
+    for place, told in places.items():
+        yield at(place, text=f"{', '.join(told)}: the cluster does nothing for it")

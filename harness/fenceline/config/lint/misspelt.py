@@ -1,0 +1,107 @@
+"""Names a letter away from those that there are: agents, units, folders; and numbers that are none."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+
+from fenceline.config.adopt.agents import KNOWN_PORTS
+from fenceline.config.adopt.alike import nearly
+from fenceline.config.adopt.finding import BY_LOSS, FINDINGS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.handed import lines
+from fenceline.config.adopt.original import Original
+from fenceline.config.convert.advised import ADVISED
+from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.lint.checks import DAEMONS
+from fenceline.config.lint.devices import BMCS
+from fenceline.config.lint.needs import mounted_on
+from fenceline.config.lint.paths import is_under
+from fenceline.config.lint.storage import mounted_folders
+
+_UNITS = {*DAEMONS, *KNOWN_PORTS, "libvirtd", "smbd", "nmbd", "ctdb", "rpcbind", "chronyd", "iscsid", "multipathd",
+          # a letter away from others, and there all the same
+          "nfs-server", "chrony", "iscsi", "varnish"}
+_AGENTS = {name.rpartition(":")[2] for name in ADVISED}
+#: {a class of agents: those that are known}
+_KNOWN = {"stonith": {*BMCS, "fence_apc", "fence_apc_snmp", "fence_vmware_soap", "fence_vmware_rest", "fence_scsi",
+                      "fence_mpath", "fence_virsh", "fence_xvm", "fence_sbd", "fence_kdump", "fence_zvm", "fence_rsb"},
+          **dict.fromkeys(("systemd", "lsb", "service"), _UNITS)}
+_SCORE = re.compile(r"[+-]?(\d+(\.\d*)?|INF(INITY)?)", re.IGNORECASE)  # what follows a dot is not read
+_NUMBERS = ("migration-threshold", "resource-stickiness", "priority")
+_TIMES = ("failure-timeout", "stonith-timeout", "cluster-recheck-interval", "dc-deadtime", "stonith-watchdog-timeout",
+          "priority-fencing-delay")
+
+
+@rule("agent-misspelt", "Pacemaker Explained, resource classes: the agent is a file of that name", BY_LOSS)
+def agents(original: Original, _budget: float) -> Iterator[Finding]:
+    """An agent, or a unit, that there is not."""
+    own = " ".join(one.source.text + one.name for one in original.own)
+    scripts = {*_UNITS, "Filesystem", "IPaddr", "IPaddr2", "drbddisk", "LVM", "MailTo"}
+    for file in original.haresources:
+        for line, words in file.lines:
+            for word in (word.partition("::")[0] for word in words[1:]):
+                if (near := nearly(word, scripts)) and word not in own:
+                    yield at(file.at_word(line, word), text=f"there is no {word}, but {near}: it never starts")
+    for one in original.cib.primitives if original.cib else ():
+        known = _AGENTS if one.provider == "heartbeat" else _KNOWN.get(one.kind, ())
+        near = nearly(one.type.removesuffix(".service"), known)
+        if near and one.type not in own:
+            yield at(one.place, text=f"{one.id}: there is no {one.type}, but {near}: it never starts")
+
+
+@cib_rule("no-number", "Pacemaker Explained: scores, times", BY_LOSS)
+def numbers(original: Original, _budget: float) -> Iterator[Finding]:
+    """A score or a time that is none: it is 0, or the default."""
+    cib = original.cib
+    told = {place: (word, value) for settings in (cib.defaults, cib.properties, *(one.meta for one in cib.primitives))
+            for word, (value, place) in settings.items()}
+    for place, (word, value) in told.items():
+        if value and ((word in _NUMBERS and not _SCORE.fullmatch(value))
+                      or (word in _TIMES and seconds(value) is None and not re.fullmatch(r"-\d+\w*|P.*", value))):
+            yield at(place, text=f"{word} is {value}, which is no {'time' if word in _TIMES else 'number'}: it is "
+                                 "ignored")
+    for one in cib.constraints("rsc_location", "rsc_colocation", "rsc_order"):
+        score = one.get("score")
+        if score and not _SCORE.fullmatch(score):
+            yield at(cib.at(one), text=f"{one.get('id')}: the score {score} is no number: it counts as 0")
+
+
+@cib_rule("agents-folder-misspelt", "the agent's metadata; what moves is on the disk that moves", BY_LOSS)
+def agents_folders(original: Original, budget: float) -> Iterator[Finding]:
+    """A path that an agent is told, a letter away from the folder that is mounted beside it."""
+    cib = original.cib
+    told = {place for one in FINDINGS["not-on-its-disk"](original, budget) for place in one.places}
+    mounts = {folder: one for one in cib.resources if len(folder := mounted_on(one)) > 3}
+    for mount, brings in mounts.items():
+        place = brings.parameters["pool" if brings.type == "ZFS" else "directory"][1]
+        wrong = [(one.id, value, its) for one in cib.units[brings.unit] if one is not brings
+                 for value, its in one.parameters.values() if _is_meant_for(value, mount, mounts)]
+        places = [its for _, _, its in wrong]
+        if wrong and not told & {place, *places}:
+            # where several say the same, the mount is wrong
+            yield at(*((place, *places) if len(wrong) > 1 else (*places, place)),
+                     text=f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} is told {wrong[0][1]}, and "
+                          f"{brings.id} is mounted on {mount}: there is nothing")
+
+
+def _is_meant_for(path: str, mount: str, mounts: Collection[str]) -> bool:
+    """Whether ``path``, which is on none of the ``mounts``, would be on ``mount`` but for a slip in its name."""
+    parent, _, last = mount.rpartition("/")
+    name = path.removeprefix(f"{parent}/").partition("/")[0]
+    return (path.startswith(f"{parent}/") and bool(nearly(name, (last,)))
+            and not any(is_under(path, other) for other in mounts))
+
+
+@rule("folder-misspelt", "the daemon's own file; what moves is on the disk that moves", BY_LOSS)
+def folders(original: Original, _budget: float) -> Iterator[Finding]:
+    """A path that is on the disk which moves, but for one letter."""
+    there = {one for one in mounted_folders(original) if one.count("/") > 1}
+    # what the agents of a CIB are told has a rule of its own
+    files = [*original.own, *(one for one in original.files if one.kind == "cluster.conf")]
+    for source, number, line in lines(files if there else ()):
+        for path in re.findall(r"(?<![\w/.:-])/[\w./-]*[\w/-]", line.partition("#")[0]):
+            for mount in sorted(there):
+                if not mount.startswith("/var") and _is_meant_for(path, mount, there):
+                    yield at(source.at(number), text=f"{path} is on each node's own disk, and what moves is "
+                                                     f"on {mount}: the other node has something else there, "
+                                                     "or nothing")

@@ -1,0 +1,23 @@
+"""Directors of which some wait for the addresses, and the best one does not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.adopt.finding import BY_RETURN, Finding, at, rule
+from fenceline.config.adopt.original import Original
+from fenceline.config.lint.keepalived import instances
+
+
+@rule("nopreempt-of-the-lower", "keepalived.conf(5): nopreempt is for the one of the higher priority", BY_RETURN)
+def lower(original: Original, _budget: float) -> Iterator[Finding]:
+    """nopreempt where it means nothing, and not where it would."""
+    for name, told in instances(original).items():
+        best = max(told, key=lambda one: one.priority)
+        waits = [one for one in told if one.block.last("nopreempt")]
+        if any("weight" in one.file.source.text for one in told):
+            continue  # what nopreempt does to weights is told by their rule
+        if waits and best not in waits and not best.is_master and len({one.priority for one in told}) == len(told):
+            yield at(best.at("state"), *(one.at("nopreempt") for one in waits),
+                     text=f"{name}: nopreempt is on the director of the lower priority alone: the other one takes the "
+                          "addresses back as soon as it returns")

@@ -1,0 +1,239 @@
+"""Resources of a CIB: whether their death is noticed, what becomes of it, and whether they get their time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.adopt.advice import LOCKS, SELDOM
+from fenceline.config.adopt.alike import nearly
+from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.adopt.finding import BY_KILL, BY_RETURN, BY_STANDBY, Finding, at, cib_rule, rule
+from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.scripts import least
+from fenceline.config.convert.advised import advised, looked_after
+from fenceline.config.convert.cibvalues import is_true, points, seconds
+from fenceline.config.lint.spelling import misspelt
+
+#: A threshold as large as that is never reached: it is none.
+_NEVER = 1000
+_HELPERS = ("MailTo", "anything", "Dummy", "ClusterMon", "ping", "pingd", "portblock", "sysinfo", "SysInfo",
+            "drbd-attr", "attribute", "HealthCPU", "HealthIOWait", "HealthSMART", "NodeUtilization", "VIPArip",
+            "SendArp", "azure-events", "azure-events-az", "nfsnotify",
+            "SAPStartSrv")
+
+
+def _resources(original: Original) -> list[Primitive]:
+    return original.cib.resources if original.cib else []
+
+
+@rule("no-monitor", "Pacemaker Explained, resource operations: monitor", BY_KILL)
+def no_monitor(original: Original, _budget: float) -> Iterator[Finding]:
+    """A resource that is never looked at."""
+    for one in _resources(original):
+        if one.type in _HELPERS:
+            continue
+        told = one.ops("monitor")
+        promotes = one.cloned is not None and original.cib.is_promotable(one.cloned.get("id"))
+        if not any(op.interval > 0 and (promotes or op.role.lower() in ("", "started")) for op in told):
+            strange = next((op for op in one.operations if nearly(op.name, ("monitor",))), None) if not told else None
+            role = next((op.role for op in told if op.interval > 0), "")
+            what = f"its monitor is of the role {role}, which it never has" if role else \
+                "its monitor has no interval" if told else \
+                f"there is no operation {strange.name}" if strange else "it has no monitor"
+            yield at(told[0].place if told else strange.place if strange else one.place,
+                     text=f"{one.id}: {what}: nobody notices its death")
+
+
+@cib_rule("promoted-not-monitored", "Pacemaker Explained, Monitoring Resources: each role has its own monitor", BY_KILL)
+def promoted(original: Original, _budget: float) -> Iterator[Finding]:
+    """A monitor without a role is not of the promoted instance; two of one interval are one."""
+    for one in _resources(original):
+        if one.cloned is None or not original.cib.is_promotable(one.cloned.get("id")):
+            continue
+        told = [op for op in one.ops("monitor") if op.interval > 0]
+        mine = [op for op in told if op.role.lower() in ("master", "promoted")]
+        others = [op.interval for op in told if op not in mine]
+        if original.cib.by_pcs and advised(one.agent, "monitor") is None and [
+                (op.interval, op.timeout) for op in told] in ([(10, 20)], [(60, 20)]):
+            continue  # nobody wrote it: pcs adds it where it does not know the agent; theirs takes what the agent says
+        if told and not mine:
+            yield at(told[0].place, text=f"{one.id}: no monitor of the promoted role: nobody notices the death of the "
+                                         "instance that serves")
+        elif mine and all(op.interval in others for op in mine):
+            yield at(mine[0].place, *(op.place for op in told if op not in mine and op.interval == mine[0].interval),
+                     text=f"{one.id}: both roles are looked at every {mine[0].interval:g} s: Pacemaker "
+                                         "takes one of two monitors of the same interval; they must differ")
+
+
+@rule("slow-monitor", "Pacemaker Explained, resource operations: interval", BY_KILL)
+def slow_monitor(original: Original, budget: float) -> Iterator[Finding]:
+    """A monitor that comes later than the service may be away."""
+    for one in _resources(original):
+        told = [op for op in one.ops("monitor") if op.interval > 0 and one.type not in _HELPERS]
+        seldom = max(looked_after(one.kind, one.type).values())  # its agent's own advice is enough
+        if told and min(op.interval for op in told) > max(budget, SELDOM.get(one.agent, seldom)):
+            op = min(told, key=lambda op: op.interval)
+            yield at(op.place, text=f"{one.id}: monitor every {op.interval:g} s, budget {budget:g} s: its death is "
+                                    f"noticed after up to {op.interval:g} s")
+
+
+@rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", BY_KILL)
+def ignored(original: Original, _budget: float) -> Iterator[Finding]:
+    """A failure that is noticed, and nothing is done."""
+    for one in _resources(original):
+        for op in one.operations:
+            if op.on_fail == "ignore" and op.name in ("monitor", "start", "stop", "promote", "demote"):
+                yield at(op.fails_at, text=f"{one.id}: {op.name} with on-fail=ignore: what fails is left as it is, and "
+                                        "the rest goes on beside it")
+            elif op.on_fail in ("block", "stop") and op.name in ("monitor", "start"):
+                what = "what died stays dead" if op.name == "monitor" else "what does not start on one node is tried " \
+                                                                           "on no other"
+                yield at(op.fails_at, text=f"{one.id}: {op.name} with on-fail={op.on_fail}: {what} until somebody "
+                                           "cleans up")
+
+
+@rule("stop-blocks", "Pacemaker Explained, resource operations: on-fail of stop is fence where fencing is on",
+      BY_STANDBY)
+def stop_blocks(original: Original, _budget: float) -> Iterator[Finding]:
+    """A stop that fails is not fenced."""
+    for one in _resources(original):
+        for op in one.ops("stop"):
+            if op.on_fail == "block" and original.cib.is_on("stonith-enabled", True):
+                yield at(op.fails_at, text=f"{one.id}: stop with on-fail=block: when it fails, the service stays half "
+                                        "stopped where it is, and nobody is fenced for it")
+
+
+@rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", BY_STANDBY)
+def short_timeout(original: Original, _budget: float) -> Iterator[Finding]:
+    """Less time than the agent advises. A unit is asked in no time, whatever systemd advises."""
+    for one in _resources(original):
+        short = [(op, time) for op in one.operations if op.name not in ("meta-data", "validate-all")
+                 and (one.kind, op.name) != ("systemd", "monitor")
+                 and (time := least(original, one, op.name)) and op.timeout < time
+                 and (op.says_timeout or not original.cib.by_pcs or "timeout" in original.cib.op_defaults)]
+        if short:
+            told = dict.fromkeys(f"{op.name} has {op.timeout:g} s{'' if op.says_timeout else ' by default'} (the "
+                                 f"advice is {time:g} s)" for op, time in short)
+            yield at(*(op.place for op, _ in short), text=f"{one.id} ({one.agent}): {', '.join(told)}")
+
+
+@rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", BY_STANDBY)
+def missing_timeout(original: Original, _budget: float) -> Iterator[Finding]:
+    """No start or stop is said, and the default is less than the agent advises."""
+    told, place = original.cib.op_defaults.get("timeout", ("20", "")) if original.cib else ("20", "")
+    usual = seconds(told) or 20.0
+    found: list[tuple[str, str]] = []
+    for one in _resources(original):
+        if original.cib.by_pcs:
+            continue
+        missing = [(action, time) for action in ("start", "stop") if not one.ops(action)
+                   and (time := least(original, one, action)) and time > usual]
+        if missing:
+            whose = "by default" if place else "of Pacemaker's own"
+            text = " and ".join(f"{action} has {usual:g} s {whose} (the advice is {time:g} s)"
+                                for action, time in missing)
+            found.append((one.place, f"{one.id} ({one.agent}): {text}"))
+    if place and found:  # one line is to blame
+        yield at(place, *(where for where, _ in found), text="; ".join(text for _, text in found))
+    else:
+        yield from (at(where, text=text) for where, text in found)
+
+
+@rule("threshold-without-expiry", "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout", BY_KILL)
+def threshold(original: Original, _budget: float) -> Iterator[Finding]:
+    """Failures that are counted for ever: one day no node is left."""
+    places: dict[str, list[str]] = {}
+    for one in _resources(original):
+        value, place = one.meta.get("migration-threshold", ("", ""))
+        expiry = one.meta.get("failure-timeout", ("0", ""))[0].strip("0smhin ")
+        if 0 < points(value) < _NEVER and not expiry and "failure-timeout" not in misspelt(original):
+            places.setdefault(place, []).append(one.id)
+    for place, names in places.items():
+        yield at(place, text=f"migration-threshold without failure-timeout ({', '.join(names)}): failures are counted "
+                             "for ever; when each node has had its share, the service runs nowhere until somebody "
+                             "cleans up")
+
+
+@rule("threshold-never-reached", "Pacemaker Explained, meta attributes: failure-timeout", BY_KILL)
+def never_reached(original: Original, _budget: float) -> Iterator[Finding]:
+    """A failure is forgotten before the next one can be noticed."""
+    places: dict[str, list[str]] = {}
+    for one in _resources(original):
+        limit, _ = one.meta.get("migration-threshold", ("", ""))
+        value, place = one.meta.get("failure-timeout", ("", ""))
+        every = min((op.interval for op in one.ops("monitor") if op.interval > 0), default=0.0)
+        if 1 < points(limit) < _NEVER and 0 < (seconds(value) or 0.0) <= every:
+            places.setdefault(place, []).append(f"{one.id} (monitor every {every:g} s)")
+    for place, names in places.items():
+        yield at(place, text=f"failure-timeout is not longer than the monitor's interval of {', '.join(names)}: each "
+                             "failure is forgotten before the next one is seen, and migration-threshold is never "
+                             "reached")
+
+
+@rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", BY_KILL)
+def late(original: Original, budget: float) -> Iterator[Finding]:
+    """A monitor that waits after the start."""
+    for one in _resources(original):
+        for op in (op for block in one.element.all("operations") for op in block.all("op")):
+            wait = seconds(op.get("start-delay")) or 0.0
+            if op.get("name") == "monitor" and wait > max(budget, 120.0) and one.type not in _HELPERS:
+                yield at(original.cib.at(op), text=f"{one.id}: start-delay of {wait:g} s: so long after each start no "
+                                                   "monitor runs")
+
+
+@cib_rule("start-tried-for-ever", "Pacemaker Explained, cluster options: start-failure-is-fatal",
+          "the service can't start any more where it is")
+def tried_for_ever(original: Original, _budget: float) -> Iterator[Finding]:
+    """A start that fails is tried again on the same node, and nowhere else."""
+    never: dict[str, list[str]] = {}
+    for one in _resources(original):
+        value, place = one.meta.get("migration-threshold", ("", ""))
+        if value.strip() == "0":  # unlike INFINITY, which a start that failed has reached
+            never.setdefault(place, []).append(one.id)
+    for place, names in never.items():
+        yield at(place, text=f"migration-threshold is 0 ({', '.join(names)}): no failure is ever too many: where a "
+                             "start fails, it is tried again for ever, and never on another node")
+    told = original.option("start-failure-is-fatal")
+    if told is None or original.cib.is_on("start-failure-is-fatal", True):
+        return
+    names = [one.id for one in _resources(original) if not 0 < points(one.meta.get(
+        "migration-threshold", ("0", ""))[0]) < _NEVER and one.id not in sum(never.values(), [])]
+    if names:
+        yield at(told.place, text=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: "
+                                  "where a start fails, it is tried again for ever, and never on another node")
+
+
+@cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", BY_RETURN)
+def interleave(original: Original, _budget: float) -> Iterator[Finding]:
+    """A clone that depends on another: the return of one node restarts it everywhere."""
+    cib = original.cib
+    told = dict.fromkeys((first, then) for one in cib.constraints("rsc_order")
+                         if one.get("kind", "Mandatory").lower() == "mandatory" for then, first in cib.ties(one))
+    for first, then in told:
+        if first in cib.clones and then in cib.clones and first != then:
+            meta = {**cib.defaults, **cib.meta_of(cib.clones[then])}
+            # a single instance is started and stopped with what it needs, wherever others are
+            alone = meta.get("clone-max", ("", ""))[0] == "1"
+            if not alone and not is_true(meta, "interleave", False) and "interleave" not in misspelt(original):
+                yield at(cib.at(cib.clones[then]), text=(
+                    f"the clone of {_inner(cib.clones[then])} has no interleave=true and comes after {first}: each "
+                    f"instance waits for those of {first} on all nodes; when a node returns, it is stopped and started "
+                    "on the others too"))
+
+
+def _inner(clone: object) -> str:
+    return next((one.get("id") for one in clone.children if one.get("id") and one.tag in ("group", "primitive")),
+                clone.get("id"))
+
+
+@rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", BY_KILL)
+def locks(original: Original, _budget: float) -> Iterator[Finding]:
+    """DLM's death can't be mended but by fencing."""
+    for one in _resources(original):
+        if one.type in LOCKS and one.type != "lvmlockd":
+            for op in one.ops("monitor"):
+                if op.on_fail in ("restart", "stop"):
+                    yield at(op.place, text=f"{one.id}: monitor with on-fail={op.on_fail}: the locks of a dlm that "
+                                            "died are let go by fencing its node only", remark=True)
+
+

@@ -1,0 +1,200 @@
+"""cluster.conf: what cman refuses, whose BMC is asked, and what rgmanager never starts again."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.adopt.cman import on_pacemaker
+from fenceline.config.adopt.fate import Fates
+from fenceline.config.adopt.finding import BY_DARK, BY_KILL, BY_LOSS, BY_NOTHING, BY_SPLIT, FINDINGS, Finding, at, rule
+from fenceline.config.adopt.oldgroups import as_groups
+from fenceline.config.adopt.original import Original
+from fenceline.config.convert.rhcs import resources_of
+from fenceline.config.convert.xmltree import Element
+from fenceline.config.lint.devices import BMCS, is_pdu
+
+_LONGEST = 15  # characters of a cluster's name
+
+
+@rule("cman-refuses", "cluster.conf(5): name, nodeid", BY_NOTHING)
+def refused(original: Original, _budget: float) -> Iterator[Finding]:
+    """Two nodes of one number, one without, and a name that is too long."""
+    source, root = original.cluster_conf or (None, None)
+    if root and len(root.get("name")) > _LONGEST:
+        yield at(source.at(root.line), text=f"the name {root.get('name')} is longer than {_LONGEST} characters: "
+                                            "cman does not start")
+    nodes = [one for one in root.walk() if one.tag == "clusternode"] if root else []
+    for one in nodes:
+        if not one.get("nodeid") and any(other.get("nodeid") for other in nodes):
+            yield at(source.at(one.line), text=f"{one.get('name')} has no nodeid: cman does not start there")
+    names: dict[str, Element] = {}
+    for one in root.walk() if root else ():
+        if one.tag == "clusternode" and names.setdefault(one.get("name"), one) is not one:
+            yield at(source.at(one.line), source.at(names[one.get("name")].line),
+                     text=f"two nodes are called {one.get('name')}: cman does not start")
+    seen: dict[str, Element] = {}
+    for one in root.walk() if root else ():
+        if one.tag == "clusternode" and one.get("nodeid"):
+            first = seen.setdefault(one.get("nodeid"), one)
+            if first is not one:
+                yield at(source.at(one.line), source.at(first.line),
+                         text=f"{one.get('name')} and {first.get('name')} have the same nodeid {one.get('nodeid')}: "
+                              "cman does not start")
+
+
+#: How agents call what they switch.
+_PLUGS = ("port", "plug", "blade", "domain", "nodename")
+#: Rules about Pacemaker's CIB that hold for cman's services as well.
+_ALIKE = ("address-twice", "disk-mounted-twice", "delay-wrong-way", "folder-twice", "fences-another",
+          "volume-group-other", "order-in-a-circle")
+#: The same, of services on one node at a time, heartbeat's too, and what their own files say.
+_OF_GROUPS = ("not-on-its-disk", "pages-elsewhere", "volume-group-at-boot", "alias-unknown", "port-twice",
+              "listens-at-another")
+
+
+@rule("cman-services", "Red Hat, Cluster Administration (RHEL 6), HA services; fence device: delay", BY_LOSS)
+def alike(original: Original, budget: float) -> Iterator[Finding]:
+    """What two services have at once, and a delay for the node that nobody prefers."""
+    if original.cluster_conf is not None and original.cib is None:
+        made = on_pacemaker(original, Fates())
+        told = {place for one in FINDINGS["cman-wrong-bmc"](original, budget) for place in one.places}
+        for name in _ALIKE:
+            yield from (one for one in FINDINGS[name](made, budget) if name != "fences-another" or not told)
+        yield from _of_own_files(original, made, budget)
+
+
+@rule("heartbeat-services", "heartbeat's documentation: what a line starts is on the disk of that line", BY_LOSS)
+def of_lines(original: Original, budget: float) -> Iterator[Finding]:
+    """What the services' own files say, against the line of haresources that starts them."""
+    if original.haresources and original.cib is None:
+        yield from _of_own_files(original, as_groups(original), budget)
+
+
+def _of_own_files(original: Original, made: Original, budget: float) -> Iterator[Finding]:
+    """What the rules about groups find in ``made``, the groups of ``original``; a folder that is only misspelt is
+    told as that."""
+    misspelt = {place for one in FINDINGS["folder-misspelt"](original, budget) for place in one.places}
+    for name in _OF_GROUPS:
+        yield from (one for one in FINDINGS[name](made, budget) if not misspelt & set(one.places))
+
+
+@rule("cman-wrong-bmc", "fence_ipmilan(8), fence_ilo(8): a BMC switches the machine that it is in", BY_LOSS)
+def wrong_bmc(original: Original, _budget: float) -> Iterator[Finding]:
+    """A node that is fenced by another one's BMC."""
+    source, root = original.cluster_conf or (None, None)
+    devices = {one.get("name"): one for one in root.walk() if one.tag == "fencedevice"} if root else {}
+    seen: dict[tuple[str, str], tuple[str, Element, Element]] = {}
+    said: set[tuple[str, str, str]] = set()
+    for node in (one for one in root.walk() if one.tag == "clusternode") if root else ():
+        for one in (one for one in node.walk() if one.tag == "device" and one.get("name") in devices):
+            unit = devices[one.get("name")]
+            address = next((told for word in ("ipaddr", "ip", "hostname") for part in (one, unit)
+                            if (told := part.get(word))), "")
+            plug = "" if unit.get("agent") in BMCS else next(filter(None, map(one.get, _PLUGS)), "")
+            if not address or (not plug and unit.get("agent") not in BMCS):
+                continue
+            name, first, its = seen.setdefault((address, plug), (node.get("name"), one, unit))
+            if name != node.get("name") and (name, node.get("name"), plug) not in said:
+                said.add((name, node.get("name"), plug))
+                # two devices of one address, or one device in two places
+                places = (one, first) if unit is its else (unit, its)
+                what = f"outlet {plug} of {one.get('name')}" if plug else f"BMC ({address})"
+                yield at(*(source.at(part.line) for part in places),
+                         text=f"{node.get('name')} and {name} are fenced by the same {what}: one of them is switched "
+                              "in the place of the other")
+
+
+@rule("cman-unknown-resource", "Red Hat, Cluster Administration (RHEL 6), HA services: ref", BY_LOSS)
+def unknown_resource(original: Original, _budget: float) -> Iterator[Finding]:
+    """A service that lacks what it names."""
+    source, root = original.cluster_conf or (None, None)
+    for rm in root.all("rm") if root else ():
+        known = resources_of(rm)
+        for service in rm.all("service", "vm"):
+            for one in service.walk():
+                if one.get("ref") and (one.tag, one.get("ref")) not in known:
+                    yield at(source.at(one.line),
+                             text=f"{service.get('name')}: there is no <{one.tag}> {one.get('ref')} among the "
+                                  "resources: the service runs without it, or not at all")
+
+
+@rule("cman-no-multicast", "cluster.conf(5), multicast: addr", BY_SPLIT)
+def multicast(original: Original, _budget: float) -> Iterator[Finding]:
+    """A group that is one machine's address."""
+    source, root = original.cluster_conf or (None, None)
+    for one in root.walk() if root else ():
+        told = one.get("addr") if one.tag == "multicast" else one.get("mcast") if one.tag == "altname" else ""
+        first = told.partition(".")[0]
+        if first.isdigit() and not 224 <= int(first) <= 239:
+            yield at(source.at(one.line), text=f"{told} is no multicast address (224.0.0.0 to 239.255.255.255): the "
+                                               "nodes do not hear each other")
+
+
+@rule("cman-left-down", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", BY_KILL)
+def left_down(original: Original, _budget: float) -> Iterator[Finding]:
+    """A service that waits for a person."""
+    source, root = original.cluster_conf or (None, None)
+    for one in (one for rm in root.all("rm") for one in rm.all("service", "vm")) if root else ():
+        if one.get("recovery") == "disable":
+            yield at(source.at(one.line), text=f"{one.get('name')}: recovery=disable: once it has failed it is "
+                                               "stopped, and stays so on every node")
+        if one.get("autostart") in ("0", "no"):
+            yield at(source.at(one.line), remark=True,
+                     text=f"{one.get('name')}: autostart is off: after a start of the whole cluster somebody has to "
+                          "start it")
+
+
+@rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", BY_LOSS)
+def incomplete(original: Original, _budget: float) -> Iterator[Finding]:
+    """A device that is defined nowhere, a second link that one node lacks."""
+    source, root = original.cluster_conf or (None, None)
+    nodes = [one for one in root.walk() if one.tag == "clusternode"] if root else []
+    known = {one.get("name") for one in root.walk() if one.tag == "fencedevice"} if root else set()
+    for node in nodes:
+        for one in (one for one in node.walk() if one.tag == "device"):
+            if one.get("name") not in known:
+                yield at(source.at(one.line), text=f"{node.get('name')}: there is no fence device {one.get('name')} "
+                                                   f"(but {', '.join(sorted(known)) or 'none'}): this method always "
+                                                   "fails")
+            agent = next((unit.get("agent") for unit in root.walk() if unit.tag == "fencedevice"
+                          and unit.get("name") == one.get("name")), "")
+            if is_pdu(agent) and not any(one.get(word) for word in ("port", "plug", "nodename", "outlet")):
+                yield at(source.at(one.line), text=f"{node.get('name')}: {one.get('name')} ({agent}) is not told which "
+                                                   "outlet (port): this method always fails")
+    for unit in (one for one in root.walk() if one.tag == "fencedevice") if root else ():
+        if not unit.get("agent"):
+            yield at(source.at(unit.line), text=f"{unit.get('name')} has no agent: who is to be fenced by it never is")
+    linked = [one for one in nodes if any(True for _ in one.all("altname"))]
+    for one in nodes if linked else ():
+        if one not in linked:
+            yield at(source.at(one.line), text=f"{one.get('name')} has no altname, and others have: a second link must "
+                                               "be on all nodes, and cman does not start")
+
+
+@rule("cman-fences-at-boot", "fenced(8): post_join_delay", BY_DARK)
+def at_boot(original: Original, _budget: float) -> Iterator[Finding]:
+    """Who boots first shoots who boots a moment later."""
+    source, root = original.cluster_conf or (None, None)
+    for one in root.walk() if root else ():
+        wait = one.get("post_join_delay")
+        if one.tag == "fence_daemon" and wait.isdigit() and int(wait) < 3:
+            yield at(source.at(one.line), text=f"post_join_delay is {wait} s: at a start of the whole cluster a node "
+                                               "that boots a little later is fenced; 20 s and more are usual")
+
+
+@rule("cman-listens-elsewhere", "Red Hat, Cluster Administration (RHEL 6), HA resource parameters: listen_address",
+      BY_LOSS)
+def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+    """A daemon that listens on the address of another service."""
+    source, root = original.cluster_conf or (None, None)
+    for block, service in ((rm, one) for rm in root.all("rm") for one in rm.all("service")) if root else ():
+        known = resources_of(block)
+        parts = [one for one in service.walk() if one.tag == "ip"]
+        mine = {(one.get("ref") or one.get("address")).partition("/")[0] for one in parts}
+        if any(one.get("ref") and ("ip", one.get("ref")) not in known for one in parts):
+            continue  # that is told
+        for one in service.walk():
+            address = one.get("listen_address")
+            if address and mine and address not in mine and address != "0.0.0.0":
+                yield at(source.at(one.line), text=f"{one.get('name')}: listen_address {address} is not of this "
+                                                   f"service ({', '.join(sorted(mine))}): it does not start")

@@ -1,0 +1,142 @@
+"""SBD: its disks, its times, and whether it runs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.fencetimes import is_sbd
+from fenceline.config.adopt.finding import BY_HANG, Finding, at, cib_rule, rule
+from fenceline.config.adopt.original import Original
+from fenceline.config.convert.cibvalues import seconds
+
+_PILL = "all networks of the active node are cut, those to its disks too"
+_HASTY = 3.0  # s; 5 is usual
+#: What people write between disks; a semicolon is right.
+_BETWEEN = r"[;,\s]+"
+
+
+@rule("sbd-msgwait", "sbd(8): msgwait is at least 2 x the watchdog's timeout", _PILL)
+def message_wait(original: Original, _budget: float) -> Iterator[Finding]:
+    """The pill is taken for swallowed while the watchdog has not fired yet."""
+    short = [(disk, values) for disk, values in original.sbd_dump if {"watchdog", "msgwait"} <= values.keys()
+             and int(values["msgwait"].value) < 2 * int(values["watchdog"].value)]
+    if short:
+        watchdog, wait = short[0][1]["watchdog"].value, short[0][1]["msgwait"].value
+        places = [values[word].place for _, values in short for word in ("watchdog", "msgwait")]
+        yield at(*places, text=f"msgwait {wait} s is less than 2 x watchdog {watchdog} s: the survivor takes over "
+                               f"{wait} s after the pill, while a node that can't read it is reset up to {watchdog} s "
+                               "after it lost its disk")
+
+
+@rule("sbd-watchdog-short", "sbd(8): the watchdog's timeout is longer than a path takes to fail", _PILL)
+def hasty(original: Original, _budget: float) -> Iterator[Finding]:
+    """A node resets itself as its disk is late for a moment."""
+    told = [(values["watchdog"].value, values["watchdog"].place) for _, values in original.sbd_dump
+            if "watchdog" in values]
+    if not told and original.sbd_settings:
+        told = [(words[0], original.sbd_settings.at(line)) for line, words in original.sbd_settings.all(
+            "sbd_watchdog_timeout") if words]
+    short = [(value, place) for value, place in told if 0 < (seconds(value) or 0.0) < _HASTY]
+    if short:
+        yield at(*(place for _, place in short), text=f"the watchdog fires after {short[0][0]} s: a node whose disk is "
+                                                      "late for as long resets itself")
+
+
+@rule("sbd-disks", "sbd(8): one disk or three", _PILL)
+def disks(original: Original, _budget: float) -> Iterator[Finding]:
+    """Two disks have no majority; without any, two nodes can't tell who is lost."""
+    told = original.sbd_settings
+    lines = told.all("sbd_device") if told else []
+    found = [one for _, words in lines for one in re.split(_BETWEEN, " ".join(words)) if one]
+    uses = original.cib is not None and (any(is_sbd(one) for one in original.cib.devices)
+                                         or original.cib.has_watchdog)
+    lists = [(line, part) for line, words in lines for part in " ".join(words).split(";") if re.search(
+        r"[,\s]/dev/", part.strip())]
+    if lists:
+        yield at(told.at(lists[0][0]), text=f"{lists[0][1].strip()}: that is one disk's name, as semicolons separate "
+                                            "them: sbd does not start")
+    elif twice := sorted({one for one in found if found.count(one) > 1}):
+        yield at(told.at(lines[0][0]), text=f"{', '.join(twice)} is there twice: one disk that counts as two: when it "
+                                            "is lost there is no majority")
+    elif len(found) == 2:
+        yield at(told.at(lines[0][0]), text="two disks: when one is lost there is no majority; one or three")
+    elif told is not None and not found and uses and original.is_two_node:
+        yield at(told.at(told.lines[0][0] if told.lines else 1),
+                 text="no disk, and two nodes without a quorum device: neither can know that it is the one to reset")
+    for one in original.cib.resources if original.cib is not None else ():
+        if (word := next((word for word in ("device", "path") if one.value(word) in found), "")):
+            yield at(told.at(lines[0][0]), one.parameters[word][1],
+                     text=f"{one.value(word)} is SBD's, and {one.id} has its data on it: each destroys what the other "
+                          "writes")
+
+
+@cib_rule("sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", BY_HANG)
+def diskless(original: Original, _budget: float) -> Iterator[Finding]:
+    """Without a disk a lost node is taken for reset after a time that must be longer than its watchdog's."""
+    told, settings = original.option("stonith-watchdog-timeout"), original.sbd_settings
+    wait = (seconds(told.value) if told else None) or 0.0
+    lines = settings.all("sbd_watchdog_timeout") if settings else []
+    watchdog = (seconds(lines[-1][1][0]) if lines and lines[-1][1] else None) or 5.0
+    if settings is None or any(settings.all("sbd_device")) or original.cib.devices:
+        return
+    device = original.corosync.last("quorum", "device", "sync_timeout") if original.corosync else None
+    patience = float(device.value) / 1000 if device and device.value.isdigit() else 30.0
+    if original.has_device and watchdog <= patience and lines:
+        yield at(settings.at(lines[-1][0]), *([device.place] if device else []),
+                 text=f"SBD_WATCHDOG_TIMEOUT {watchdog:g} s is not longer than the {patience:g} s for which the quorum "
+                      "device may think about a new membership (sync_timeout): nodes reset themselves meanwhile")
+    if told is not None and 0 < wait <= watchdog:
+        yield at(told.place, *(settings.at(line) for line, _ in lines[-1:]),
+                 text=f"stonith-watchdog-timeout {wait:g} s is not longer than the watchdog's {watchdog:g} s: a lost "
+                      "node is taken for reset before it is; twice as long is right")
+    elif original.cib.has_watchdog and not wait:
+        yield at(told.place if told else original.cib.source.at(1),
+                 text="SBD without a disk, and no stonith-watchdog-timeout: nobody is fenced, and nothing recovered")
+
+
+@cib_rule("sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", BY_HANG)
+def not_running(original: Original, _budget: float) -> Iterator[Finding]:
+    """A device that sends pills which nobody swallows."""
+    told = original.option("have-watchdog")
+    if told is not None and not original.cib.is_on("have-watchdog", True):
+        wait = original.option("stonith-watchdog-timeout")
+        if wait is not None and re.search(r"[1-9]", wait.value):
+            yield at(wait.place, told.place, text=f"stonith-watchdog-timeout is {wait.value}, and sbd does not run "
+                                                  "(have-watchdog is false): Pacemaker ends itself on every node")
+        for one in original.cib.devices:
+            if is_sbd(one):
+                yield at(told.place, one.place, text=f"{one.id} sends pills, and have-watchdog is false: sbd does not "
+                                                     "run on the nodes, so that nobody swallows them")
+
+
+@rule("sbd-settings", "sbd(8): SBD_DEVICE, SBD_PACEMAKER", _PILL)
+def settings(original: Original, _budget: float) -> Iterator[Finding]:
+    """Disks that nobody prepared, or a daemon that does not look at Pacemaker."""
+    told = original.sbd_settings
+    prepared = {disk for disk, _ in original.sbd_dump}
+    for line, words in told.all("sbd_device") if told else ():
+        strange = [one for one in re.split(_BETWEEN, " ".join(words)) if one and one not in prepared]
+        # one disk may have several names; where others are called the same, this one has another
+        if strange and len(strange) < len(prepared):
+            yield at(told.at(line), text=f"{', '.join(strange)}: sbd dump has no header of it (but of "
+                                         f"{', '.join(sorted(prepared))}): sbd does not start, or has a disk less")
+        moving = [one for one in re.split(_BETWEEN, " ".join(words))
+                  if re.fullmatch(r"/dev/(sd[a-z]+|vd[a-z]+|dm-)\d*", one)]
+        if moving:
+            yield at(told.at(line), text=f"{', '.join(moving)}: disks get such a name in the order in which they are "
+                                         "found: after a start it may be another one; /dev/disk/by-id has one that "
+                                         "stays")
+        own = {one for one in re.split(_BETWEEN, " ".join(words)) if one}
+        for device in original.cib.devices if original.cib else ():
+            its = {one for one in re.split(r"[;,\s]+", device.value("sbd_device") or device.value("devices")) if one}
+            if is_sbd(device) and its and own and its != own:
+                yield at(next(device.parameters[word][1] for word in ("sbd_device", "devices") if word in
+                              device.parameters), told.at(line),
+                         text=f"{device.id} writes to {' '.join(sorted(its))}, and the nodes read "
+                              f"{' '.join(sorted(own))}: nobody swallows the pill")
+    for line, words in told.all("sbd_pacemaker") if told else ():
+        if words and words[0].lower() in ("no", "false", "0", "off"):
+            yield at(told.at(line), text="SBD_PACEMAKER is off: the watchdog does not look at Pacemaker: a node that "
+                                         "lost its disk resets itself though it is whole, and one that lost its quorum "
+                                         "goes on")

@@ -1,0 +1,25 @@
+"""Resource sets that say nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.adopt.finding import BY_MOVE, Finding, at, cib_rule
+from fenceline.config.adopt.original import Original
+from fenceline.config.convert.cibvalues import is_true, points
+
+
+@cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", BY_MOVE)
+def binds_nobody(original: Original, _budget: float) -> Iterator[Finding]:
+    """A set without an order is bound to the sets beside it, and there is none: ``colocation c inf: ( a b )``."""
+    cib = original.cib
+    for one in cib.constraints("rsc_colocation", "rsc_order"):
+        sets = list(one.all("resource_set"))
+        names = [ref.get("id") for block in sets for ref in block.all("resource_ref")]
+        if len(sets) != 1 or len(names) < 2 or one.get("kind").lower() == "serialize" or is_true(
+                {"it": (sets[0].get("sequential"), "")}, "it", True):
+            continue
+        what = ("each may start before the others" if one.tag == "rsc_order" else "they may be on different nodes"
+                if points(one.get("score", "0")) > 0 else "they may be on one node")
+        yield at(cib.at(one), text=f"{one.get('id')}: {' and '.join(names)} are in a set that is not sequential (crm: "
+                                   f"in brackets), and there is no other: that binds none of them, and {what}")

@@ -1,0 +1,71 @@
+"""Databases that keepalived's scripts switch: whom a replica follows, who lets it in, where a check asks."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Finding, at, rule
+from fenceline.config.adopt.handed import Handed, lines
+from fenceline.config.adopt.original import Original
+from fenceline.config.lint.addresses import floating_anywhere, own_addresses
+
+#: Whom a replica is to follow.
+_FOLLOWS = re.compile(r"\b(?:replicaof|slaveof|(?:master|source)_host\s*=|primary_conninfo\b.*\bhost=)"
+                      r"\s*['\"]?(\d+\.\d+\.\d+\.\d+)", re.IGNORECASE)
+_PROMOTES = re.compile(r"\b(?:no one|reset (?:slave|replica)|stop (?:slave|replica)|promote)\b", re.IGNORECASE)
+#: Who is asked as a database is, and is none: pgbouncer, ProxySQL, MaxScale, Sentinel, pgpool.
+_IN_FRONT = ("6432", "6033", "4006", "26379", "9999")
+#: (the client that asks, how it says the port, the daemon's files, how those say it, the usual one)
+_PORTS = ((r"(?:redis|valkey)-cli\b", r"\s-p\s*(\d+)", r"(?:redis|valkey).*\.conf", r"^port\s+(\d+)", "6379"),
+          (r"(?:mysql|mariadb)(?:admin|-admin|check)?\b", r"\s(?:-P\s*|--port[= ])(\d+)", r".*\.cnf",
+           r"^port\s*=\s*(\d+)", "3306"),
+          (r"(?:psql|pg_isready)\b", r"\s(?:-p\s*|--port[= ])(\d+)", r"postgresql.*\.conf", r"^port\s*=\s*(\d+)",
+           "5432"))
+
+
+@rule("replica-follows-itself", "redis.conf: replicaof; MySQL: CHANGE MASTER TO, MASTER_HOST", BY_LOSS)
+def itself(original: Original, _budget: float) -> Iterator[Finding]:
+    """Two nodes that are both told to follow the same one, which is one of them."""
+    # a pair that is switched has nobody else to follow
+    switched = any(_PROMOTES.search(one.source.text) for one in original.own)
+    moved, own = floating_anywhere(original), own_addresses(original)
+    told: dict[str, dict[str, str]] = {}
+    for one in (one for one in original.own if one.node):
+        for source, number, line in lines([one]):
+            if match := _FOLLOWS.search(line):
+                told.setdefault(match[1], {})[one.node] = source.at(number)
+    for address, places in told.items():
+        if len(places) == len(original.members) > 1 and address not in moved and (switched or address in own):
+            yield at(*places.values(), text=f"{' and '.join(places)} follow {address}, which is one of them: that one "
+                                            "follows itself, and gets nothing from the other")
+
+
+@rule("replica-without-password", "redis.conf: requirepass, masterauth", BY_LOSS)
+def without_password(original: Original, _budget: float) -> Iterator[Finding]:
+    """A replica that the promoted one sends away."""
+    if original.cib is None and any(re.search(r"\b(replicaof|slaveof)\s", one.source.text, re.IGNORECASE)
+                                    for one in original.own):
+        for source, number, line in lines(original.own):
+            if re.match(r"requirepass\s", line) and not re.search(r"^masterauth\s", source.text, re.MULTILINE):
+                yield at(source.at(number), text="requirepass without masterauth: replicas are sent away by the "
+                                                 "promoted one, and have none of its records")
+
+
+def _listens(original: Original, files: str, says: str, usual: str) -> tuple[list[Handed], set[str]]:
+    """(the daemon's own files, the ports that they say)."""
+    mine = [one for one in original.own if re.fullmatch(files, one.base)]
+    return mine, {port for one in mine for port in re.findall(says, one.source.text, re.MULTILINE)} or {usual}
+
+
+@rule("check-asks-other-port", "the client's manual: the port; the daemon's own file", BY_KILL)
+def other_port(original: Original, _budget: float) -> Iterator[Finding]:
+    """A check by a database's client on a port that the database has not."""
+    for client, asks, files, says, usual in _PORTS if original.cib is None else ():
+        mine, ports = _listens(original, files, says, usual)
+        for source, number, line in lines(original.files if mine else ()):
+            is_local = line.lstrip()[:1] != "#" and re.search(r"127\.0\.0\.1|localhost|^(?!.*\s-h)", line)
+            match = re.search(rf"{client}[^;&|]*?{asks}", line) if is_local else None
+            if match and match[1] not in (*ports, *_IN_FRONT):
+                yield at(source.at(number), text=f"port {match[1]} is asked, and the database listens on "
+                                                 f"{' '.join(sorted(ports))}: the check always fails")
