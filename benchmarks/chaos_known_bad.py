@@ -41,7 +41,7 @@ from fenceline.core.project import project_here
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import drawn
 from fenceline.judge.verdict import load_run
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.documents import parse_yaml
 
 _DRIVER, _PROFILE = "virtual", "everything"
@@ -113,7 +113,7 @@ class Mistake:
             # what takes something away besides may hide it, the more so if it comes before
             besides = sum(3 if one.at is not None and place < max(places, default=0) else 1
                           for place, one in enumerate(schedule.actions)
-                          if place not in places and taken[place].costs[0] != Cost())
+                          if place not in places and taken[place].costs[0] != Impact())
             return sum(alike for _, alike in chosen) + 8 * together - besides
         return max(map(worth, product(*([(-1, 0.0), *one.items()] for one in self._matches(schedule)))))
 
@@ -121,7 +121,7 @@ class Mistake:
         """0 for another fault that takes something else away; of the administrator's, which all stop a service, 1."""
         needed, costs = (self._repertoire.taken(one, _LENGTH_S).costs[0] for one in (wanted, action))
         is_named = action.fault == wanted.fault
-        if needed == Cost():
+        if needed == Impact():
             return 4.0 * is_named
         if needed != costs and not is_named:
             return float(family(action.fault) == family(wanted.fault) == "administration")

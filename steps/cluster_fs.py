@@ -7,7 +7,7 @@ from fenceline.faults.admin import ManualFencing
 from fenceline.judge.cluster_fs import STOPPING_NS, cluster_fs_losses
 from fenceline.judge.history import build_history
 from fenceline.model.event import Event, good_reply
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import phrase, then, when
 
@@ -18,50 +18,50 @@ def written_through(service: str, node: str, since_ns: int):
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> on every node within <seconds>"))
-def acknowledged_everywhere(scene: Scene, count: str, service: str, seconds: str) -> None:
-    for node in scene.cluster.topology.cluster_nodes:
+def acknowledged_everywhere(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
+    for node in context.cluster.topology.cluster_nodes:
         seen: list[Event] = []
-        written = written_through(service, node, scene.moments.last_fault_ns)
+        written = written_through(service, node, context.moments.last_fault_ns)
 
         def enough(event: Event, seen: list[Event] = seen, written=written) -> bool:
             if written(event):
                 seen.append(event)
             return len(seen) >= int(count)
-        scene.await_event(enough, float(seconds), f"{count} records of {service} acknowledged by {node}")
+        context.await_event(enough, float(seconds), f"{count} records of {service} acknowledged by {node}")
 
 
 @then(phrase(r"<service> is written through <node> again within <seconds>"))
-def written_again(scene: Scene, service: str, node: str, seconds: str) -> None:
+def written_again(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     """After it lost another node: what it acknowledged before it noticed is no going on. If a fault was healed last, or
     fencing by hand was last, the loss was before that."""
-    name, topology = scene.node(node), scene.cluster.topology
+    name, topology = context.node(node), context.cluster.topology
 
     def is_loss(event: Event) -> bool:
         return (event.kind == "quorum" and event.node == name
                 and not set(topology.cluster_nodes) <= set(event.data["members"]))
-    events = scene.run.log.events()
+    events = context.run.log.events()
     loses = any(event.kind == "fault.begin" and event.data["fault"] != ManualFencing.name
-                and event.t_ns >= scene.moments.last_fault_ns for event in events)
+                and event.t_ns >= context.moments.last_fault_ns for event in events)
     before = [] if loses else [event for event in events if is_loss(event)]
-    lost = before[-1] if before else scene.since_fault.event(is_loss, float(seconds), f"{name} to lose another node")
-    written = scene.since_fault.event(written_through(service, name, lost.t_ns), float(seconds),
+    lost = before[-1] if before else context.since_fault.event(is_loss, float(seconds), f"{name} to lose another node")
+    written = context.since_fault.event(written_through(service, name, lost.t_ns), float(seconds),
                                       f"{service} written through {name}")
-    for _, loss in cluster_fs_losses(build_history(scene.run.log.events(), topology)):
+    for _, loss in cluster_fs_losses(build_history(context.run.log.events(), topology)):
         if loss.survivor == name and loss.seen.t_ns == lost.t_ns:
-            scene.say(f"  {name} wrote again {(written.t_ns - lost.t_ns) / 1e9:.2f} s after it lost {loss.lost}")
+            context.say(f"  {name} wrote again {(written.t_ns - lost.t_ns) / 1e9:.2f} s after it lost {loss.lost}")
 
 
 @then(phrase(r"<service> is frozen on <node> for <seconds>"))
-def frozen(scene: Scene, service: str, node: str, seconds: str) -> None:
+def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     """From now on, or from when the lock manager must have heard of the last change in the membership: the daemon
     answers, a record is waited for, and none is acknowledged."""
-    name = scene.node(node)
-    told = [event.t_ns for event in scene.run.log.events() if event.kind == "quorum" and event.node == name]
-    now = scene.clock.now_ns()
+    name = context.node(node)
+    told = [event.t_ns for event in context.run.log.events() if event.kind == "quorum" and event.node == name]
+    now = context.clock.now_ns()
     since = max(now, max(told, default=0) + STOPPING_NS)
     within = float(seconds) + (since - now) / 1e9
     try:
-        event, waited = scene.run.log.wait_for(written_through(service, name, since), within,
+        event, waited = context.run.log.wait_for(written_through(service, name, since), within,
                                                f"{service} to be written through {name}", since)
     except Timeout:
         pass
@@ -69,17 +69,17 @@ def frozen(scene: Scene, service: str, node: str, seconds: str) -> None:
         raise AssertionError(f"{service} is not frozen on {name}: record {event.data['id']} was acknowledged "
                              f"{waited:.1f} s after this step began")
     # silence is no proof: somebody must have tried, on a node that was there
-    tried = [event for event in scene.run.log.events() if event.kind == "append" and event.data["service"] == service
+    tried = [event for event in context.run.log.events() if event.kind == "append" and event.data["service"] == service
              and event.data.get("to") == name and event.t_ns > since]
     if not tried:
         raise AssertionError(f"{service}: no record was given to {name} in these {seconds} s, so nothing froze")
-    scene.from_now.answers(service, name)
+    context.from_now.answers(service, name)
 
 
 @then("the cluster file system froze until the lost node was fenced")
-def froze(scene: Scene) -> None:
-    assert_promise(scene, "cluster file system freezes")
-    history = build_history(scene.run.log.events(), scene.cluster.topology)
+def froze(context: ScenarioContext) -> None:
+    assert_promise(context, "cluster file system freezes")
+    history = build_history(context.run.log.events(), context.cluster.topology)
     lost = cluster_fs_losses(history)
     if not lost:
         raise AssertionError("no node was lost that had a cluster file system mounted: nothing had to freeze")
@@ -93,19 +93,19 @@ def froze(scene: Scene) -> None:
 
 
 @then(phrase(r"every node reads the same of <service>"))
-def reads_the_same(scene: Scene, service: str) -> None:
-    since = scene.clock.now_ns()
-    scene.cluster.ledger.read_back(service)
-    read = {event.data.get("from") for event in scene.run.log.events()
+def reads_the_same(context: ScenarioContext, service: str) -> None:
+    since = context.clock.now_ns()
+    context.cluster.ledger.read_back(service)
+    read = {event.data.get("from") for event in context.run.log.events()
             if event.kind == "ledger.read" and event.data["service"] == service and event.data["sent_ns"] >= since}
-    missing = [node for node in scene.cluster.topology.cluster_nodes if node not in read]
+    missing = [node for node in context.cluster.topology.cluster_nodes if node not in read]
     if missing:
         raise AssertionError(f"the ledger of {service} could not be read through {', '.join(missing)}")
-    assert_promise(scene, "same on every node")
+    assert_promise(context, "same on every node")
 
 
 @then(phrase(r"the nodes read different things of <service>"))
-def reads_differ(scene: Scene, service: str) -> None:
-    scene.cluster.ledger.read_back(service)
-    if not scene.judge.is_broken("same on every node"):
-        raise AssertionError(f"same on every node: {scene.judge.finding('same on every node').reason}")
+def reads_differ(context: ScenarioContext, service: str) -> None:
+    context.cluster.ledger.read_back(service)
+    if not context.judge.is_broken("same on every node"):
+        raise AssertionError(f"same on every node: {context.judge.finding('same on every node').reason}")

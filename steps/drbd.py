@@ -9,7 +9,7 @@ from fenceline.judge.replicas import SPLIT_BRAIN
 from fenceline.model.event import Event, is_event
 from fenceline.scenario.anchors import behind
 from fenceline.scenario.needs import needs
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import phrase, then, when
 
@@ -23,20 +23,20 @@ def _split_brain(drbd: str):
 
 @when(phrase(rf"the split brain of {_DRBD} is repaired, and what <node> wrote is thrown away"))
 @needs("DRBD resource {drbd}")
-def split_brain_repaired(scene: Scene, drbd: str, node: str) -> None:
-    victim = scene.node(node)
-    forced = [active for active in scene.cluster.faults.in_force("drbd-split-brain")
+def split_brain_repaired(context: ScenarioContext, drbd: str, node: str) -> None:
+    victim = context.node(node)
+    forced = [active for active in context.cluster.faults.in_force("drbd-split-brain")
               if active.fault.resource == drbd and active.fault.node == victim]
     if forced:
-        scene.faults.heal("drbd-split-brain", node=victim, resource=drbd)
+        context.faults.heal("drbd-split-brain", node=victim, resource=drbd)
     else:
-        repair_split_brain(scene.cluster, drbd, victim)
+        repair_split_brain(context.cluster, drbd, victim)
 
 
 @when(phrase(r"the replica is (?P<count>\d+) blocks behind within <seconds>"))
 @needs("DRBD")
-def is_behind(scene: Scene, count: str, seconds: str) -> None:
-    scene.await_event(behind(int(count)), float(seconds), f"a replica to be {count} blocks behind")
+def is_behind(context: ScenarioContext, count: str, seconds: str) -> None:
+    context.await_event(behind(int(count)), float(seconds), f"a replica to be {count} blocks behind")
 
 
 #: What crm-fence-peer.sh gives when the cluster keeps the peer from being promoted: 4, or 5 and 7 (it is down, fenced).
@@ -45,8 +45,8 @@ _PEER_FENCED = (4, 5, 7)
 
 @when(phrase(rf"the cluster has been told that the peer of {_DRBD} is behind within <seconds>"))
 @needs("DRBD resource {drbd}", "DRBD fencing")
-def peer_fenced(scene: Scene, drbd: str, seconds: str) -> None:
-    scene.await_event(lambda event: (event.kind == "drbd.helper" and event.data["resource"] == drbd
+def peer_fenced(context: ScenarioContext, drbd: str, seconds: str) -> None:
+    context.await_event(lambda event: (event.kind == "drbd.helper" and event.data["resource"] == drbd
                                      and event.data["helper"] == "fence-peer"
                                      and event.data["status"] in _PEER_FENCED),
                       float(seconds), f"the fence-peer handler of {drbd} to have done its work")
@@ -54,71 +54,71 @@ def peer_fenced(scene: Scene, drbd: str, seconds: str) -> None:
 
 @when(phrase(rf"<node> is secondary of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
-def is_secondary(scene: Scene, node: str, drbd: str, seconds: str) -> None:
-    name = scene.node(node)
-    scene.cluster.poll(lambda: scene.cluster.agents.drbd_of(name, drbd).get("role") == "Secondary", float(seconds),
+def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
+    name = context.node(node)
+    context.cluster.poll(lambda: context.cluster.agents.drbd_of(name, drbd).get("role") == "Secondary", float(seconds),
                        f"{name} to be secondary of {drbd}")
 
 
 @then(phrase(rf"both replicas of {_DRBD} are the same within <seconds>"))
 @needs("DRBD resource {drbd}")
-def in_sync(scene: Scene, drbd: str, seconds: str) -> None:
-    scene.let_show()
-    scene.since_fault.becomes(lambda: is_in_sync(scene.cluster, drbd), float(seconds),
+def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
+    context.let_show()
+    context.since_fault.becomes(lambda: is_in_sync(context.cluster, drbd), float(seconds),
                               f"both replicas of {drbd} to be up to date and the same")
 
 
 @then(phrase(rf"DRBD tells of a split brain of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
-def split_brain_told(scene: Scene, drbd: str, seconds: str) -> None:
+def split_brain_told(context: ScenarioContext, drbd: str, seconds: str) -> None:
     # replicas meet as soon as they can, maybe while the heal that lets them is still being confirmed
-    if any(_split_brain(drbd)(event) for event in scene.run.log.events()):
+    if any(_split_brain(drbd)(event) for event in context.run.log.events()):
         return
-    scene.since_fault.event(_split_brain(drbd), float(seconds), f"DRBD telling of a split brain of {drbd}")
+    context.since_fault.event(_split_brain(drbd), float(seconds), f"DRBD telling of a split brain of {drbd}")
 
 
 @then(phrase(rf"<node> becomes primary of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
-def becomes_primary(scene: Scene, node: str, drbd: str, seconds: str) -> None:
-    name = scene.node(node)
-    scene.since_fault.event(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
+def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
+    name = context.node(node)
+    context.since_fault.event(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
                             f"{name} primary of {drbd}")
 
 
 @then(phrase(rf"<node> does not become primary of {_DRBD} for <seconds>"))
 @needs("DRBD resource {drbd}")
-def not_primary(scene: Scene, node: str, drbd: str, seconds: str) -> None:
-    name = scene.node(node)
-    scene.since_whens.none(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
+def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
+    name = context.node(node)
+    context.since_whens.none(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
                            f"{name} became primary of {drbd}")
 
 
 @then(phrase(rf"the replica of {_DRBD} on <node> is outdated within <seconds>"))
 @needs("DRBD resource {drbd}")
-def is_outdated(scene: Scene, drbd: str, node: str, seconds: str) -> None:
-    name = scene.node(node)
-    scene.since_fault.event(is_event("drbd.disk", name, resource=drbd, disk="Outdated"), float(seconds),
+def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) -> None:
+    name = context.node(node)
+    context.since_fault.event(is_event("drbd.disk", name, resource=drbd, disk="Outdated"), float(seconds),
                             f"{name}'s replica of {drbd} outdated")
 
 
-def _lost(scene: Scene, service: str) -> list[Event]:
-    assert scene.cluster.ledger.read_back(service), f"the ledger of {service} could not be read"
-    lost = lost_records(build_history(scene.run.log.events(), scene.cluster.topology), service)
-    scene.say(f"{len(lost)} acknowledged records of {service} are lost")
+def _lost(context: ScenarioContext, service: str) -> list[Event]:
+    assert context.cluster.ledger.read_back(service), f"the ledger of {service} could not be read"
+    lost = lost_records(build_history(context.run.log.events(), context.cluster.topology), service)
+    context.say(f"{len(lost)} acknowledged records of {service} are lost")
     return lost
 
 
 @then(phrase(r"at most (?P<count>\d+) acknowledged records of <service> are lost, as its protocol may"))
 @needs("DRBD")
-def lost_at_most(scene: Scene, count: str, service: str) -> None:
-    lost = _lost(scene, service)
+def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
+    lost = _lost(context, service)
     assert len(lost) <= int(count), f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be"
-    assert_promise(scene, "no lost acknowledgement")
+    assert_promise(context, "no lost acknowledgement")
 
 
 @then(phrase(r"every acknowledged record of <service> that is lost was written by <node>"))
-def lost_by(scene: Scene, service: str, node: str) -> None:
-    name, lost = scene.node(node), _lost(scene, service)
+def lost_by(context: ScenarioContext, service: str, node: str) -> None:
+    name, lost = context.node(node), _lost(context, service)
     others = sorted({str(event.data.get("from")) for event in lost} - {name})
     assert lost, f"no acknowledged record of {service} is lost"
     assert not others, f"of {len(lost)} lost records of {service} some were acknowledged by {', '.join(others)}"

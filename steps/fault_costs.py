@@ -15,7 +15,7 @@ from fenceline.faults import FAULTS
 from fenceline.faults.samples import Cast, made, samples
 from fenceline.judge.demand import hits, legitimate_victims, obstacle
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import TOPOLOGY_DIR, load_topology
 from fenceline.model.topology import Topology
 
@@ -62,7 +62,7 @@ def _names(cast: Cast, nodes: frozenset[str]) -> str:
     return ", ".join(node for node in cast.nodes.values() if node in nodes)
 
 
-def _demand(cast: Cast, cost: Cost) -> str:
+def _demand(cast: Cast, cost: Impact) -> str:
     why = obstacle(cast.topology, cast.service, cost)
     return f"not owed ({why})" if why else ""
 

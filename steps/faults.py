@@ -15,7 +15,7 @@ from fenceline.faults.base import make_fault
 from fenceline.faults.fitting import misfit, templates_of
 from fenceline.faults.parameters import NETWORK, types_of
 from fenceline.faults.says import Says
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.words import NUMBER, given, networks, parsers, when, word_pattern
 
 _STEP = {"given": given, "when": when}
@@ -27,24 +27,24 @@ class _Word:
     the pages write it. What is ``said`` means the same whoever plays."""
 
     pattern: str
-    value: Callable[[Scene, str], Any]
+    value: Callable[[ScenarioContext, str], Any]
     reads: str = "NAME"
     said: bool = False
 
 
-def _text(scene: Scene, text: str) -> str:
+def _text(context: ScenarioContext, text: str) -> str:
     return text
 
 
 _KINDS = {
-    "node": _Word(word_pattern("node"), lambda scene, text: scene.node(text), "NODE"),
-    "network": _Word(word_pattern("network"), lambda scene, text: networks(scene.cluster.topology, text), "NETWORK"),
+    "node": _Word(word_pattern("node"), lambda context, text: context.node(text), "NODE"),
+    "network": _Word(word_pattern("network"), lambda context, text: networks(context.cluster.topology, text), "NETWORK"),
     "quoted": _Word('"(?P<NAME>[^"]+)"', _text, '"NAME"', said=True),
     "bare": _Word(r'"?(?P<NAME>[a-z][A-Za-z0-9-]*)"?', _text, said=True),  # other names are quoted, so some quote it
-    "number": _Word(rf"(?P<NAME>{NUMBER})", lambda scene, text: float(text)),
-    "count": _Word(r"(?P<NAME>\d+)", lambda scene, text: int(text)),
-    "s": _Word(rf"(?P<NAME>{NUMBER}) seconds?", lambda scene, text: float(text), "N seconds"),
-    "ms": _Word(rf"(?P<NAME>{NUMBER}) ms", lambda scene, text: float(text) / 1000, "N ms"),
+    "number": _Word(rf"(?P<NAME>{NUMBER})", lambda context, text: float(text)),
+    "count": _Word(r"(?P<NAME>\d+)", lambda context, text: int(text)),
+    "s": _Word(rf"(?P<NAME>{NUMBER}) seconds?", lambda context, text: float(text), "N seconds"),
+    "ms": _Word(rf"(?P<NAME>{NUMBER}) ms", lambda context, text: float(text) / 1000, "N ms"),
 }
 
 
@@ -52,7 +52,7 @@ def word(cls: type, name: str, kind: str) -> _Word:
     """The word ``<name:kind>`` of a sentence of the fault class ``cls``."""
     if "|" in kind:
         meant = dict((choice.split("=") * 2)[:2] for choice in kind.split("|"))
-        return _Word(f"(?P<NAME>{'|'.join(map(re.escape, meant))})", lambda scene, text: meant[text], said=True)
+        return _Word(f"(?P<NAME>{'|'.join(map(re.escape, meant))})", lambda context, text: meant[text], said=True)
     if not kind:
         kind = types_of(cls)[name].said if name in types_of(cls) else name
     if kind not in _KINDS:
@@ -89,11 +89,11 @@ def _words(cls: type, says: Says, texts: dict[str, str]) -> dict[str, _Word]:
     return {name: word(cls, name, kinds[name]) for name in texts}
 
 
-def parameters(cls: type, says: Says, scene: Scene, texts: dict[str, str]) -> dict[str, Any]:
+def parameters(cls: type, says: Says, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
     """The parameters of ``cls`` that the sentence ``says`` gives, whose words are ``texts``."""
-    words = {name: one.value(scene, texts[name]) for name, one in _words(cls, says, texts).items()}
+    words = {name: one.value(context, texts[name]) for name, one in _words(cls, says, texts).items()}
     return ({name: value for name, value in words.items() if name in types_of(cls)}
-            | {name: value(scene, words) if callable(value) else value for name, value in says.values.items()})
+            | {name: value(context, words) if callable(value) else value for name, value in says.values.items()})
 
 
 def _for_each_network(cls: type, given: dict[str, Any]) -> Iterator[dict[str, Any]]:
@@ -119,16 +119,16 @@ def _signed(function: Callable[..., None], cls: type, says: Says, kind: str, fau
             needs: Callable[[dict[str, str]], set[str]]) -> Callable[..., None]:
     """``function`` as pytest-bdd looks at it: with the sentence's words for parameters."""
     named = [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in says.words(kind)]
-    scene = inspect.Parameter("scene", inspect.Parameter.POSITIONAL_OR_KEYWORD)
-    function.__signature__ = inspect.Signature([scene, *named])
+    context = inspect.Parameter("scene", inspect.Parameter.POSITIONAL_OR_KEYWORD)
+    function.__signature__ = inspect.Signature([context, *named])
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
     function.faults, function.needs_of, function.reads = faults, needs, reads(cls, says, kind)
 
-    def understand(scene: Scene, texts: dict[str, str]) -> None:
+    def understand(context: ScenarioContext, texts: dict[str, str]) -> None:
         """Looks for whatever the ``texts`` name, and whether the fault fits it."""
-        given = parameters(cls, says, scene, texts)
+        given = parameters(cls, says, context, texts)
         for one in _for_each_network(cls, given) if faults else ():
-            why = misfit(make_fault(cls.name, **one), scene.cluster.topology)
+            why = misfit(make_fault(cls.name, **one), context.cluster.topology)
             if why:
                 raise FaultError(why)
     function.understand = understand
@@ -136,16 +136,16 @@ def _signed(function: Callable[..., None], cls: type, says: Says, kind: str, fau
 
 
 def _injecting(cls: type, says: Says, kind: str) -> Callable[..., None]:
-    def step(scene: Scene, **texts: str) -> None:
-        for one in _for_each_network(cls, parameters(cls, says, scene, texts)):
-            scene.faults.inject(cls.name, **one)
+    def step(context: ScenarioContext, **texts: str) -> None:
+        for one in _for_each_network(cls, parameters(cls, says, context, texts)):
+            context.faults.inject(cls.name, **one)
     return _signed(step, cls, says, kind, (cls.name,), lambda texts: set(needed(cls, says, texts)))
 
 
 def _healing(meant: list[tuple[type, Says]]) -> Callable[..., None]:
     """The step of one sentence that may heal several faults."""
-    def step(scene: Scene, **texts: str) -> None:
-        scene.faults.heal_any([(cls.name, parameters(cls, says, scene, texts)) for cls, says in meant])
+    def step(context: ScenarioContext, **texts: str) -> None:
+        context.faults.heal_any([(cls.name, parameters(cls, says, context, texts)) for cls, says in meant])
     made = _signed(step, *meant[0], "when", (), lambda texts: set.intersection(
         *(set(needed(cls, says, texts)) for cls, says in meant)))
     # what else has that effect is undone too, where one of them can

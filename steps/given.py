@@ -7,43 +7,43 @@ import yaml
 from fenceline.core.errors import FaultError
 from fenceline.judge.promise import PROMISES
 from fenceline.model.documents import parse_yaml
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.words import given, phrase
 
 
 @given(phrase(r'the topology "(?P<topology>[^"]+)" is up and <service> is answering'))
-def topology_is_up(scene: Scene, topology: str, service: str) -> None:
-    scene.bring_up(topology, service)
+def topology_is_up(context: ScenarioContext, topology: str, service: str) -> None:
+    context.bring_up(topology, service)
 
 
 @given(phrase(r'the topology "(?P<topology>[^"]+)" is up and <service> is answering, with'))
-def changed_topology_is_up(scene: Scene, topology: str, service: str, docstring: str) -> None:
+def changed_topology_is_up(context: ScenarioContext, topology: str, service: str, docstring: str) -> None:
     try:
         changes = parse_yaml(docstring)
     except yaml.YAMLError as error:
         raise FaultError(f"the changes to topology {topology!r} are not YAML: {error}") from error
     if not isinstance(changes, dict):
         raise FaultError(f"the changes to topology {topology!r} are not a mapping: {docstring!r}")
-    scene.bring_up(topology, service, changes)
+    context.bring_up(topology, service, changes)
 
 
 @given(phrase(r'the promise "(?P<promise>[^"]+)" is expected to break'))
-def expected_to_break(scene: Scene, promise: str) -> None:
-    _expect_break(scene, promise)
+def expected_to_break(context: ScenarioContext, promise: str) -> None:
+    _expect_break(context, promise)
 
 
 @given(phrase(r'the promise "(?P<promise>[^"]+)" may break, too'))
-def may_break(scene: Scene, promise: str) -> None:
+def may_break(context: ScenarioContext, promise: str) -> None:
     """What follows from a mistake now and then, by the order in which two machines come."""
-    _expect_break(scene, promise, always=False)
+    _expect_break(context, promise, always=False)
 
 
-def _expect_break(scene: Scene, promise: str, **how: bool) -> None:
+def _expect_break(context: ScenarioContext, promise: str, **how: bool) -> None:
     if promise not in PROMISES:
         raise FaultError(PROMISES.unknown(promise))
-    scene.run.log.record("scenario", None, "expect", {"break": promise, **how})
+    context.run.log.record("scenario", None, "expect", {"break": promise, **how})
 
 
 @given(phrase(r"an outage of <service> is expected: (?P<why>.+)"))
-def outage_expected(scene: Scene, service: str, why: str) -> None:
-    scene.run.log.record("scenario", None, "expect", {"outage": service, "why": why})
+def outage_expected(context: ScenarioContext, service: str, why: str) -> None:
+    context.run.log.record("scenario", None, "expect", {"outage": service, "why": why})

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.model.event import Event
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import phrase, then, when
 
@@ -22,27 +22,27 @@ def _acknowledged(service: str, count: int):
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> within <seconds>"))
-def records_acknowledged(scene: Scene, count: str, service: str, seconds: str) -> None:
-    scene.await_event(_acknowledged(service, int(count)), float(seconds), f"{count} acknowledged records of {service}")
+def records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
+    context.await_event(_acknowledged(service, int(count)), float(seconds), f"{count} acknowledged records of {service}")
 
 
 @then(phrase(r"(?P<count>\d+) more records are acknowledged by <service> within <seconds>"))
-def more_records_acknowledged(scene: Scene, count: str, service: str, seconds: str) -> None:
-    since, enough = scene.clock.now_ns(), _acknowledged(service, int(count))
+def more_records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
+    since, enough = context.clock.now_ns(), _acknowledged(service, int(count))
     # records from before the fault prove nothing of what came after it
-    scene.from_now.comes(lambda event: event.kind == "append" and event.data["sent_ns"] > since and enough(event),
+    context.from_now.comes(lambda event: event.kind == "append" and event.data["sent_ns"] > since and enough(event),
                          float(seconds), f"{count} more acknowledged records of {service}")
 
 
 @then(phrase(r"no acknowledged record of <service> is lost"))
-def nothing_lost(scene: Scene, service: str) -> None:
+def nothing_lost(context: ScenarioContext, service: str) -> None:
     # the promise is about all that was written, also to the others
-    for name in dict.fromkeys([service, *scene.cluster.ledger.services]):
-        scene.cluster.ledger.read_back(name)
-    assert_promise(scene, _PROMISE)
+    for name in dict.fromkeys([service, *context.cluster.ledger.services]):
+        context.cluster.ledger.read_back(name)
+    assert_promise(context, _PROMISE)
 
 
 @then(phrase(r"acknowledged records of <service> are lost"))
-def something_lost(scene: Scene, service: str) -> None:
-    scene.cluster.ledger.read_back(service)
-    assert scene.judge.is_broken(_PROMISE), f"{_PROMISE}: {scene.judge.finding(_PROMISE).reason}"
+def something_lost(context: ScenarioContext, service: str) -> None:
+    context.cluster.ledger.read_back(service)
+    assert context.judge.is_broken(_PROMISE), f"{_PROMISE}: {context.judge.finding(_PROMISE).reason}"

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from fenceline.judge.promise import Promise, promises
+from fenceline.judge.promise import Invariant, promises
 from fenceline.scenario.needs import needs
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import then
 
 
-def said(one: Promise) -> Callable[[Scene], None]:
+def said(one: Invariant) -> Callable[[ScenarioContext], None]:
     """The step that says that ``one`` was kept."""
-    def step(scene: Scene) -> None:
-        assert_promise(scene, one.name)
+    def step(context: ScenarioContext) -> None:
+        assert_promise(context, one.name)
     step.__module__, step.__name__ = __name__, one.name
     return needs(*one.needs)(step)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fenceline.model.event import good_reply
 from fenceline.scenario.needs import needs
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.words import phrase, then
 
 #: What a request ends with whose answer was waited for in vain: a pause. Anything else is an error.
@@ -12,24 +12,24 @@ _PAUSE = ("no answer within", "connected, but no answer within", "no connection 
 
 
 @then(phrase(r"<service> answers clients behind a router within <seconds>"))
-def answers_routed(scene: Scene, service: str, seconds: str) -> None:
-    scene.since_fault.event(good_reply(service, scene.moments.in_force_ns, kind="reply.routed"), float(seconds),
+def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None:
+    context.since_fault.event(good_reply(service, context.moments.in_force_ns, kind="reply.routed"), float(seconds),
                             f"{service} answering a client behind a router")
 
 
 @then(phrase(r"the client of <service> saw no more than a pause of <seconds>"))
 @needs("client")
-def only_a_pause(scene: Scene, service: str, seconds: str) -> None:
+def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     """Since the scenario began; an error is what the file system told who asked it."""
-    scene.let_show()
-    begin_ns = next(event.t_ns for event in scene.run.log.events() if event.kind == "ready")
-    errors = [event for event in scene.run.log.events() if event.kind in ("reply", "append") and not event.data["ok"]
+    context.let_show()
+    begin_ns = next(event.t_ns for event in context.run.log.events() if event.kind == "ready")
+    errors = [event for event in context.run.log.events() if event.kind in ("reply", "append") and not event.data["ok"]
               and event.data["service"] == service and event.data["sent_ns"] >= begin_ns
               and not str(event.data["error"]).startswith(_PAUSE)]
     assert not errors, (f"{len(errors)} requests of {service}'s client ended with an error, the first with "
                         f"{errors[0].data['error']!r}")
-    outages = scene.judge.outages(service)
+    outages = context.judge.outages(service)
     assert not any(outage.end_ns is None for outage in outages), f"{service} has not come back"
     longest = max((outage.seconds for outage in outages), default=0.0)
     assert longest <= float(seconds), f"{service} paused for {longest:.2f} s, at most {seconds} s were allowed"
-    scene.say(f"  the longest pause of {service}'s client: {longest:.2f} s")
+    context.say(f"  the longest pause of {service}'s client: {longest:.2f} s")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fenceline.model.event import good_reply
 from fenceline.observe.client import PATIENCE
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import failed_reply, only_answered_by, relocates, stays
 from fenceline.steps.words import phrase, then
 
@@ -13,33 +13,33 @@ _ASKED_S = 1.0
 
 
 @then(phrase(r"every client of <service> is answered again within <seconds>"))
-def all_answered(scene: Scene, service: str, seconds: str) -> None:
+def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     """Those behind a router, too: for them an address may have moved without a word."""
-    took = scene.since_fault.no_more(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
+    took = context.since_fault.no_more(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
                                      float(seconds), _ASKED_S + PATIENCE, f"{service} to answer everybody")
-    scene.say(f"  every client of {service} that asked later than {took:.2f} s after the fault was answered")
+    context.say(f"  every client of {service} that asked later than {took:.2f} s after the fault was answered")
 
 
-def _is_in_front(scene: Scene, service: str, node: str) -> bool:
+def _is_in_front(context: ScenarioContext, service: str, node: str) -> bool:
     """Whether others than ``node`` answer for it: the real servers behind a director, the client of an NFS server."""
-    behind = scene.cluster.topology.services[service].real_servers
+    behind = context.cluster.topology.services[service].real_servers
     return bool(behind) and node not in behind
 
 
 @then(phrase(r"only <node> answers for <service> during <seconds>"))
-def only_answers(scene: Scene, node: str, service: str, seconds: str) -> None:
-    name = scene.node(node)
-    if _is_in_front(scene, service, name):
-        stays(scene, service, node, seconds)
+def only_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
+    name = context.node(node)
+    if _is_in_front(context, service, name):
+        stays(context, service, node, seconds)
         return
-    only_answered_by(scene, service, name, float(seconds), "machine")
+    only_answered_by(context, service, name, float(seconds), "machine")
 
 
 @then(phrase(r"<node> answers for <service> within <seconds>"))
-def machine_answers(scene: Scene, node: str, service: str, seconds: str) -> None:
-    name = scene.node(node)
-    if _is_in_front(scene, service, name):
-        relocates(scene, service, node, seconds)
+def machine_answers(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
+    name = context.node(node)
+    if _is_in_front(context, service, name):
+        relocates(context, service, node, seconds)
         return
-    scene.since_fault.event(good_reply(service, scene.moments.in_force_ns, name), float(seconds),
+    context.since_fault.event(good_reply(service, context.moments.in_force_ns, name), float(seconds),
                             f"{service} answered by {name}")

@@ -8,21 +8,21 @@ from fenceline.core.errors import Undecided
 from fenceline.judge.host import host_took
 from fenceline.model.event import Event
 from fenceline.model.topology import Service
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import failed_reply
 from fenceline.steps.words import phrase, then
 
 
 @then(phrase(r"<service> was not interrupted"))
-def not_interrupted(scene: Scene, service: str) -> None:
+def not_interrupted(context: ScenarioContext, service: str) -> None:
     """Since the ``When`` before it: neither stopped nor restarted nor moved nor unanswered, and it answers now.
 
     Where the host kept machines from running for most of the time that a client waited in vain, nothing is decided.
     """
-    scene.let_show()
-    doubt, events = None, scene.run.log.events()
-    for stamp, seen, asked in interruptions(scene, service):
-        said = f"{service} was interrupted {(stamp - scene.moments.whens_ns) / 1e9:.1f} s after the fault: {seen}"
+    context.let_show()
+    doubt, events = None, context.run.log.events()
+    for stamp, seen, asked in interruptions(context, service):
+        said = f"{service} was interrupted {(stamp - context.moments.whens_ns) / 1e9:.1f} s after the fault: {seen}"
         waited = (stamp - asked) / 1e9
         took = host_took(events, asked, stamp)
         assert took > waited / 2, said
@@ -30,17 +30,17 @@ def not_interrupted(scene: Scene, service: str) -> None:
                           "waited for a CPU of the host")
     if doubt:
         raise Undecided(doubt)
-    scene.from_now.answers(service)
+    context.from_now.answers(service)
 
 
-def interruptions(scene: Scene, service: str) -> Iterator[tuple[int, str, int]]:
+def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int, str, int]]:
     """Whatever happened to ``service`` since the ``When`` before this step that is more than nothing: when, what was
     seen, and since when somebody had waited for it."""
-    topology, since = scene.cluster.topology, scene.moments.whens_ns
+    topology, since = context.cluster.topology, context.moments.whens_ns
     settings = topology.services[service]
     unanswered, served = failed_reply(service, since), set()
     had: dict[tuple[str | None, str], bool] = {}
-    for event in scene.run.log.events():
+    for event in context.run.log.events():
         part, is_news = _part(settings, event), False
         if part is not None:
             # a standby that has booted says what it has not, and did not have

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.words import given, phrase, then, when
 
 
@@ -12,12 +12,12 @@ from fenceline.steps.words import given, phrase, then, when
 @when(phrase(r"<seconds> passes"))
 @then(phrase(r"<seconds> pass"))
 @then(phrase(r"<seconds> passes"))
-def time_passes(scene: Scene, seconds: str) -> None:
+def time_passes(context: ScenarioContext, seconds: str) -> None:
     """Nothing is asked and nothing demanded; deadlines count from the last fault as before."""
-    scene.clock.sleep(float(seconds))
+    context.clock.sleep(float(seconds))
 
 
 @when(phrase(r"the fault is over"))
-def fault_is_over(scene: Scene) -> None:
+def fault_is_over(context: ScenarioContext) -> None:
     """Those in force that end by themselves; deadlines count from here."""
-    scene.faults.await_over()
+    context.faults.await_over()

@@ -57,26 +57,26 @@ def _handed_the_scene(function: Callable[..., Any]) -> Callable[..., Any]:
     """``function`` as pytest-bdd is to see it. It hands fixtures in by the parameters' names, and those of all plugins
     and of the user's project are one namespace: ours begin with fenceline_, but a sentence reads better with less."""
     signature = inspect.signature(function)
-    scene, *words = signature.parameters.values()
+    context, *words = signature.parameters.values()
 
     @functools.wraps(function)
     def step(fenceline_scene: Any, *args: Any, **kwargs: Any) -> Any:
         return function(fenceline_scene, *args, **kwargs)
 
-    step.__signature__ = signature.replace(parameters=[scene.replace(name="fenceline_scene"), *words])
+    step.__signature__ = signature.replace(parameters=[context.replace(name="fenceline_scene"), *words])
     return step
 
 
-def understand(scene: Any, words: Mapping[str, str]) -> None:
+def understand(context: Any, words: Mapping[str, str]) -> None:
     """Looks for whatever the ``words`` of a sentence name, by the names that ``phrase`` gives them.
 
     Raises:
         FencelineError: there is no such thing; says which there are.
     """
-    topology = scene.cluster.topology
+    topology = context.cluster.topology
     for name, text in words.items():
         if name in ("node", "other"):
-            scene.node(text)
+            context.node(text)
         elif name == "network":
             networks(topology, text)
         elif name == "service" and text not in topology.services:
@@ -86,7 +86,7 @@ def understand(scene: Any, words: Mapping[str, str]) -> None:
         elif name == "fault" and text not in FAULTS:
             raise FaultError(FAULTS.unknown(text))
         elif name in ("moment", "later_moment"):
-            moment(text, scene.node)
+            moment(text, context.node)
 
 
 def _understanding(pattern: str | parsers.StepParser) -> Callable[[Any, Mapping[str, str]], None]:
@@ -94,7 +94,7 @@ def _understanding(pattern: str | parsers.StepParser) -> Callable[[Any, Mapping[
     something else."""
     text = pattern.regex.pattern if isinstance(pattern, parsers.re) else ""
     others = {word for word, ours in _WORDS.items() if ours not in text}
-    return lambda scene, words: understand(scene, {name: said for name, said in words.items() if name not in others})
+    return lambda context, words: understand(context, {name: said for name, said in words.items() if name not in others})
 
 
 def _step(kind: str, pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:

@@ -22,7 +22,7 @@ from fenceline.faults.base import fault
 from fenceline.faults.parameters import Node, Seconds
 from fenceline.lab import supervisor
 from fenceline.machines.protocol import Power
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -47,8 +47,8 @@ class Itch:
     def targets(self) -> tuple[str, ...]:
         return (self.node,)
 
-    def costs(self, topology: Any) -> Cost:
-        return Cost()
+    def costs(self, topology: Any) -> Impact:
+        return Impact()
 
     def inject(self, cluster: Any) -> None:
         pass

@@ -33,7 +33,7 @@ from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 from tests.clocks import PATIENCE, World
 from tests.fakestack import FakeStack
 
@@ -379,14 +379,14 @@ def make_cluster(topology: Topology, folder: Path, log: EventLog | None = None) 
         yield cluster
 
 
-def make_scene(cluster: FakeCluster, folder: Path, service: str) -> Scene:
+def make_scene(cluster: FakeCluster, folder: Path, service: str) -> ScenarioContext:
     """A scene in which ``cluster`` has just been brought up; its last fault is now."""
     pool = ClusterPool(None, cluster.progress)
     pool.log = cluster.log
     pool._cluster = cluster
     run = Run(folder, RunInfo("a test", "x.feature:1", (), 1, "uml"), cluster.log)
     run.topology = cluster.topology
-    scene = Scene(run, pool)
+    scene = ScenarioContext(run, pool)
     scene._cluster = cluster
     scene._assign(cluster.topology, service)
     scene.moments.fault_now()

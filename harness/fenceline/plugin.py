@@ -253,7 +253,7 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[object]:
 def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: object) -> Iterator[object]:
     """The scene of one scenario: its run, and in time its cluster."""
     from fenceline.scenario.run import Run, RunInfo
-    from fenceline.scenario.scene import Scene
+    from fenceline.scenario.scene import ScenarioContext
     config = request.config
     if request.node.originalname in getattr(request.node.parent, "swept", ()):
         fenceline_pool.close()  # each play is to be the same up to its moment: in a world of its own
@@ -267,13 +267,13 @@ def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: object) -> I
     with reporting_full_disk(_runs(config)):
         require_space(_runs(config))
         run = Run(Run.new_folder(_runs(config), title), info, fenceline_pool.log)
-    scene = Scene(run, fenceline_pool, project_of(config).topologies, option(config, "release"))
-    request.node.stash[_SCENE] = scene
-    yield scene
-    if scene.has_cluster:
-        problems = fenceline_pool.release(scene.cluster, scene.run.judgement)
+    context = ScenarioContext(run, fenceline_pool, project_of(config).topologies, option(config, "release"))
+    request.node.stash[_SCENE] = context
+    yield context
+    if context.has_cluster:
+        problems = fenceline_pool.release(context.cluster, context.run.judgement)
         if problems:
-            scene.cluster.progress("the cluster was taken down, as it could not be healed: " + "; ".join(problems))
+            context.cluster.progress("the cluster was taken down, as it could not be healed: " + "; ".join(problems))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -324,12 +324,12 @@ def _stop_for_full_disk(session: pytest.Session, folder: Path) -> None:
 
 def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
     """Whether a full disk is the reason why the scenario ``item`` failed with ``error``."""
-    scene = item.stash.get(_SCENE, None)
-    judgement = scene and scene.run.judgement
+    context = item.stash.get(_SCENE, None)
+    judgement = context and context.run.judgement
     if judgement is None:
         return is_caused_by_full_disk(error)
     return judgement.verdict is Verdict.BROKEN and (
-        reports_full_disk(judgement.reason, scene.run.folder) or is_full(scene.run.folder))
+        reports_full_disk(judgement.reason, context.run.folder) or is_full(context.run.folder))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -355,13 +355,13 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
         result = yield
     except BaseException as caught:
         error = caught
-    scene = pyfuncitem.stash.get(_SCENE, None)
-    if scene is None:
+    context = pyfuncitem.stash.get(_SCENE, None)
+    if context is None:
         if error is not None:
             raise error
         return result
     try:
-        judgement = scene.finish(error)
+        judgement = context.finish(error)
     except Exception as failure:
         if error is None:
             raise
@@ -370,19 +370,19 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
     if judgement is not None:
         failed = error is not None or judgement.verdict is not Verdict.PASS
         try:
-            show(pyfuncitem, scene, judgement, failed)
+            show(pyfuncitem, context, judgement, failed)
         except Exception as failure:  # what can't be shown must not cost the verdict, nor the step's own error
             go_on_unless_interrupted(failure)
-            scene.say(f"the run can't be shown: {failure!r}")
+            context.say(f"the run can't be shown: {failure!r}")
     if error is not None:
         raise error
-    if scene.span is not None and scene.run.info.point_ns is None:
+    if context.span is not None and context.run.info.point_ns is None:
         from fenceline.judge.verdict import load_run
-        pyfuncitem.stash[_POINTS] = scene.span.points(load_run(scene.run.folder)[0])
+        pyfuncitem.stash[_POINTS] = context.span.points(load_run(context.run.folder)[0])
     if judgement is not None and judgement.verdict is not Verdict.PASS:
         kind = PromiseBroken if judgement.verdict is Verdict.FAIL else NotJudged
         raise kind(f"verdict {judgement.verdict}: {judgement.reason}\n"
-                   f"run folder: {scene.run.folder}; judge it again: fenceline judge {scene.run.folder}")
+                   f"run folder: {context.run.folder}; judge it again: fenceline judge {context.run.folder}")
     return result
 
 
@@ -441,10 +441,10 @@ def pytest_bdd_step_error(request: pytest.FixtureRequest, step: object, exceptio
 
 
 def _record_step(request: pytest.FixtureRequest, step: object, status: str, error: str | None = None) -> None:
-    scene = request.node.stash.get(_SCENE, None)
-    if scene is not None:
-        scene.run.log.record("scenario", None, "step", {
+    context = request.node.stash.get(_SCENE, None)
+    if context is not None:
+        context.run.log.record("scenario", None, "step", {
             "text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error})
         if status == "begin":
-            scene.moments.step_begins(step.type)
-            scene.say(f"{step.keyword} {step.name}")
+            context.moments.step_begins(step.type)
+            context.say(f"{step.keyword} {step.name}")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 from fenceline.config.adopt.budget import budget
-from fenceline.config.adopt.finding import Finding, find
+from fenceline.config.adopt.finding import Diagnostic, find
 from fenceline.config.adopt.handed import of_sources
-from fenceline.config.adopt.original import Original, read_original
+from fenceline.config.adopt.original import SourceConfig, read_original
 from fenceline.config.convert.source import Source, read_source
 
 CASES = Path(__file__).parent / "cases"
@@ -243,18 +243,18 @@ CLEAN = {
 }
 
 
-def read(files: dict[str, str]) -> Original:
+def read(files: dict[str, str]) -> SourceConfig:
     """The cluster of these files."""
     return read_original(of_sources([Source(name, text) for name, text in files.items()]))
 
 
-def found(files: dict[str, str]) -> list[Finding]:
+def found(files: dict[str, str]) -> list[Diagnostic]:
     """What the rules find in it."""
     original = read(files)
     return find(original, budget(original).total)
 
 
-def case(name: str) -> Original:
+def case(name: str) -> SourceConfig:
     """One of the cases."""
     return read_original(of_sources([
         Source(str(path.relative_to(CASES / name)), read_source(str(path)).text)

@@ -20,7 +20,7 @@ from fenceline.chaos.survive import Survival, Taken
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.judge.demand import obstacle
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import known_topologies, load_topology
 from fenceline.scenario.anchors import moment
 
@@ -127,7 +127,7 @@ def test_survivable_leaves_every_service_owed_at_every_moment(topology):
         for together in felt_together(repertoire, schedule):
             each = [[one for cost in taken.costs for one in survival.outcomes(cost)] for taken in together]
             for costs in itertools.islice(itertools.product(*each), 200):
-                joint = Cost()
+                joint = Impact()
                 for cost in costs:
                     joint |= cost
                 assert all(obstacle(about, name, joint) is None for name in about.services)

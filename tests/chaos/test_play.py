@@ -22,7 +22,7 @@ from fenceline.judge.evidence import _judge_chaos, _judge_faults
 from fenceline.judge.findings import Tally
 from fenceline.judge.history import build_history
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool
@@ -43,8 +43,8 @@ def tickle():
 
         name: ClassVar[str] = "tickle"
 
-        def costs(self, topology: Any) -> Cost:
-            return Cost()
+        def costs(self, topology: Any) -> Impact:
+            return Impact()
 
         def inject(self, cluster: Any) -> None:
             pass

@@ -9,7 +9,7 @@ from fenceline.daemons import nfs_server
 from fenceline.faults import make_fault
 from fenceline.guest.seed import Seed
 from fenceline.judge.demand import obstacle
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.observe.targets import all_targets
 from fenceline.stacks.offers import offers
@@ -79,7 +79,7 @@ def test_the_client_is_asked_and_not_the_address():
 
 
 def test_without_its_client_nothing_can_be_told_of_it():
-    assert obstacle(TOPOLOGY, "nfs", Cost(lost=frozenset({"app-01"}))) == "no client (app-01) is left"
+    assert obstacle(TOPOLOGY, "nfs", Impact(lost=frozenset({"app-01"}))) == "no client (app-01) is left"
 
 
 def test_no_signal_stops_a_thread_of_the_kernel():

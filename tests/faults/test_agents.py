@@ -11,7 +11,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import agents, make_fault
 from fenceline.machines.protocol import Power
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology
 from tests.clocks import PATIENCE, eventually
 from tests.faults.test_faults import NODE, inject, ticking
@@ -119,14 +119,14 @@ def test_what_agents_cost(web):
     def cost(name, **parameters):
         return make_fault(name, node=NODE, service="web", **parameters).costs(web)
     fenced = {"victims": frozenset({NODE}), "disturbed": frozenset({"web"})}
-    assert cost("agent-fails") == Cost(**fenced)
+    assert cost("agent-fails") == Impact(**fenced)
     unable = frozenset({("web", NODE)})
-    assert cost("agent-fails", action="start") == Cost(unfit_for=unable)
-    assert cost("agent-slow", seconds=10) == Cost(slower_s=10)
-    assert cost("agent-slow", seconds=60) == Cost(slower_s=40, **fenced)
-    assert cost("agent-slow", action="start", seconds=60) == Cost(unfit_for=unable, slower_s=40)
-    assert cost("mount-busy") == Cost(slower_s=5)
-    assert cost("mount-busy", by="kernel") == Cost(slower_s=40, **fenced)
+    assert cost("agent-fails", action="start") == Impact(unfit_for=unable)
+    assert cost("agent-slow", seconds=10) == Impact(slower_s=10)
+    assert cost("agent-slow", seconds=60) == Impact(slower_s=40, **fenced)
+    assert cost("agent-slow", action="start", seconds=60) == Impact(unfit_for=unable, slower_s=40)
+    assert cost("mount-busy") == Impact(slower_s=5)
+    assert cost("mount-busy", by="kernel") == Impact(slower_s=40, **fenced)
 
 
 @pytest.mark.parametrize(("name", "parameters", "message"), [
@@ -236,8 +236,8 @@ def test_what_a_component_costs(web):
     def cost(component, how):
         return make_fault("component-stop", node=NODE, component=component, how=how).costs(web)
     # who is lost after that is known to be down, and is not fenced
-    assert cost("pacemaker", "stop") == Cost(unfit=frozenset({NODE}), said_off=frozenset({NODE}))
-    assert cost("pacemaker", "kill") == cost("corosync", "stop") == Cost(lost=frozenset({NODE}))
+    assert cost("pacemaker", "stop") == Impact(unfit=frozenset({NODE}), said_off=frozenset({NODE}))
+    assert cost("pacemaker", "kill") == cost("corosync", "stop") == Impact(lost=frozenset({NODE}))
 
 
 # -- a node in maintenance -----------------------------------------------------------------------------------------
@@ -268,5 +268,5 @@ def test_what_is_left_alone_must_be_there(cluster):
 def test_what_maintenance_costs(web):
     def cost(**parameters):
         return make_fault("node-maintenance", node=NODE, **parameters).costs(web)
-    assert cost() == cost(services="web") == Cost(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
-    assert cost(services=()) == Cost(unfit=frozenset({NODE}))
+    assert cost() == cost(services="web") == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
+    assert cost(services=()) == Impact(unfit=frozenset({NODE}))

@@ -13,7 +13,7 @@ from fenceline.faults.base import OnCluster, OnNode, ending, fault
 from fenceline.faults.parameters import Text
 from fenceline.faults.says import Says
 from fenceline.journal.journal import open_entries
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_changed
 
 
@@ -30,7 +30,7 @@ class Trouble:
         return ("rs-01",)
 
     def costs(self, topology):
-        return Cost(disturbed=frozenset({"web"}))
+        return Impact(disturbed=frozenset({"web"}))
 
     def _at(self, word, cluster):
         self.seen.append((word, [entry.undo["name"] for entry in open_entries(cluster.journal.path)]))

@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from tests.clocks import PATIENCE
 from tests.fabrics import skip_unless
 from tests.faults.test_faults import NODE, ticking
@@ -64,12 +64,12 @@ def test_nobody_has_asked_a_shut_port(cluster):
 def test_what_it_costs(web):
     def costs(**more):
         return make_fault("firewall", node=NODE, **more).costs(web)
-    assert costs(networks="heartbeat") == Cost(unheard=frozenset({("heartbeat", "rs-02", NODE)}))
-    assert costs(networks="heartbeat", way="out") == Cost(unheard=frozenset({("heartbeat", NODE, "rs-02")}))
-    assert costs(networks="service") == Cost(unfit=frozenset({NODE}))
-    assert costs(networks="service", peers="rs-02") == Cost(), "clients get through"
+    assert costs(networks="heartbeat") == Impact(unheard=frozenset({("heartbeat", "rs-02", NODE)}))
+    assert costs(networks="heartbeat", way="out") == Impact(unheard=frozenset({("heartbeat", NODE, "rs-02")}))
+    assert costs(networks="service") == Impact(unfit=frozenset({NODE}))
+    assert costs(networks="service", peers="rs-02") == Impact(), "clients get through"
     assert costs(networks="management").disarmed == frozenset({NODE})
-    assert make_fault("port-shut", node=NODE, service="web").costs(web) == Cost(unfit_for=frozenset({("web", NODE)}))
+    assert make_fault("port-shut", node=NODE, service="web").costs(web) == Impact(unfit_for=frozenset({("web", NODE)}))
 
 
 #: In a network namespace of its own: who answers 127.0.0.1 on port 8080 by UDP, asked three times.

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology
 from tests.faults.test_faults import NODE, inject, ticking
 
@@ -78,7 +78,7 @@ def test_big_packets_that_nobody_could_send(cluster):
 
 
 def test_what_a_hole_costs(web):
-    assert make_fault("packet-size-drop", network="service").costs(web) == Cost()
+    assert make_fault("packet-size-drop", network="service").costs(web) == Impact()
     assert make_fault("packet-size-drop", network="heartbeat").costs(web).unheard == frozenset({
         ("heartbeat", "rs-01", "rs-02"), ("heartbeat", "rs-02", "rs-01")})
     assert make_fault("packet-size-drop", network="storage").costs(web).unfit == frozenset({"san-01"})
@@ -89,7 +89,7 @@ def test_what_a_hole_costs(web):
 
 def test_an_interface_costs_what_its_cable_does(web):
     down = make_fault("interface-down", node=NODE, networks="heartbeat,service").costs(web)
-    assert down == make_fault("network-cut", node=NODE, networks="heartbeat,service").costs(web) != Cost()
+    assert down == make_fault("network-cut", node=NODE, networks="heartbeat,service").costs(web) != Impact()
 
 
 @pytest.mark.parametrize("size", [599, 1401, "many"])

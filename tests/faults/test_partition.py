@@ -12,7 +12,7 @@ from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
 from fenceline.faults.flap import Phases
 from fenceline.machines.frames import Watch
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology
 
 BOTH = ("heartbeat-a", "heartbeat-b")
@@ -270,10 +270,10 @@ def test_what_a_link_s_loss_costs(net):
     def cost(percent, networks="heartbeat-a", name="link-loss", **more):
         return make_fault(name, sender="node1", receiver="node2", networks=networks, **more,
                           **({"percent": percent} if percent else {})).costs(net.cluster.topology)
-    assert cost(1) == cost(40, "service") == Cost()
+    assert cost(1) == cost(40, "service") == Impact()
     assert cost(40).unsteady == {("heartbeat-a", "node1", "node2")}
     assert cost(40).apart_a_minute > cost(5).apart_a_minute > 0
-    assert cost(60) == cost(None, name="one-way") != Cost()
+    assert cost(60) == cost(None, name="one-way") != Impact()
 
 
 def test_big_packets_rules_are_made_and_gone(net):

@@ -16,7 +16,7 @@ from fenceline.faults.base import OnNode, fault
 from fenceline.faults.fitting import misfit
 from fenceline.faults.parameters import Choice, Daemon, Network, Seconds
 from fenceline.faults.says import Says, who_serves
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology
 from fenceline.steps.fault_reference import families
 from fenceline.steps.faults import own, steps
@@ -44,8 +44,8 @@ class Coffee(OnNode):
     heal_says: ClassVar[tuple[Says, ...]] = (Says("<node> is dry again"),)
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
 
-    def costs(self, topology) -> Cost:
-        return Cost()
+    def costs(self, topology) -> Impact:
+        return Impact()
 
     def inject(self, cluster: Any) -> None: ...
     def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]: ...

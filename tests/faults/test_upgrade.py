@@ -90,7 +90,7 @@ def test_only_the_cluster_software_costs_the_node(cluster):
     costs = {name: make_fault("package-upgrade", node=NODE, package=name).costs(cluster.topology)
              for name in ("corosync", "pacemaker", "resource-agents")}
     assert costs["corosync"].left == costs["pacemaker"].left == {NODE}
-    assert costs["resource-agents"] == upgrade.Cost()
+    assert costs["resource-agents"] == upgrade.Impact()
 
 
 @pytest.mark.skipif(not shutil.which("dpkg-deb"), reason="needs dpkg")

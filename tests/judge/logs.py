@@ -7,11 +7,11 @@ from typing import Any
 
 from fenceline.judge import build_history, check
 from fenceline.model.addressing import mac
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding
+from fenceline.model.verdict import CheckResult
 
 BASE_NS = 5_000_000_000_000  # a monotonic clock does not start with the log
 VIP, MOUNT, PORT = "192.168.98.244", "/srv/www", 80
@@ -137,7 +137,7 @@ class Log:
         return self.add(t + took, "bmc", node, "bmc.done", action=action, ok=ok, error=None if ok else "no")
 
     def fault(self, t: float, name: str, *targets: str, id: int = 1, confirmed: bool = True,
-              healed: float | None = None, cost: Cost | None = None, ending: Mapping[str, Any] | None = None,
+              healed: float | None = None, cost: Impact | None = None, ending: Mapping[str, Any] | None = None,
               **params: Any) -> Log:
         """Without ``cost`` as the logs of old: what it costs is known by its name. ``ending``: how it ends where nobody
         heals it, as ``fenceline.faults.base.ending`` tells it."""
@@ -200,7 +200,7 @@ class Log:
             self.quorum(0.01, node, True, *members)
         return self.arp(0.1, owner)
 
-    def finding(self, name: str) -> Finding:
+    def finding(self, name: str) -> CheckResult:
         """What the invariant ``name`` comes to."""
         return check(name, build_history(self.events, self.topology))
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge import logs
 from tests.judge.logs import VIP, A, B, Log, green
 
 CHECK = "new owner announces itself"
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
-SLOW = Cost(slower_s=3)
+SLOW = Impact(slower_s=3)
 
 
 def base() -> Log:

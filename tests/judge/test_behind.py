@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
 from tests.judge.test_replicas import ONE, OTHER, drbd
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
-CUT = Cost(disturbed=frozenset({"ledger"}))
+CUT = Impact(disturbed=frozenset({"ledger"}))
 
 
 def disk(log: Log, t: float, state: str, node: str = OTHER, peer: str = "DUnknown") -> Log:
@@ -20,7 +20,7 @@ def disk(log: Log, t: float, state: str, node: str = OTHER, peer: str = "DUnknow
 
 def lost(log: Log, back: float) -> Log:
     """The source loses its power at 20 s, is on again at 60 s, and the service answers from ``back`` on."""
-    log.fault(20, "power-off", ONE, id=9, healed=60, cost=Cost(lost=frozenset({ONE})),
+    log.fault(20, "power-off", ONE, id=9, healed=60, cost=Impact(lost=frozenset({ONE})),
               ending={"gone_with": [ONE]}).off(20, ONE, "power_off").power(60, ONE, "on").agent(63, ONE)
     log.add(70, "guest", ONE, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
     for step in range(4000):
@@ -42,7 +42,7 @@ def begun() -> Log:
 
 def returned(log: Log, t: float) -> Log:
     """The other node was off, and is a member again at ``t``, before its replica has caught up."""
-    log.fault(5, "power-cut", OTHER, id=2, healed=8, cost=Cost(lost=frozenset({OTHER})), ending={"gone_with": [OTHER]})
+    log.fault(5, "power-cut", OTHER, id=2, healed=8, cost=Impact(lost=frozenset({OTHER})), ending={"gone_with": [OTHER]})
     disk(log.off(5, OTHER, "power_off"), 6, "UpToDate", ONE, "Outdated").power(8, OTHER, "on").agent(11, OTHER)
     return disk(log, 11.5, "Outdated").add(t, "guest", OTHER, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
 
@@ -52,7 +52,7 @@ def returned(log: Log, t: float) -> Log:
     ("half filled", lambda log: disk(log, 10, "Inconsistent"), PASS),
     ("filled just before", lambda log: disk(disk(log, 10, "Inconsistent"), 18, "UpToDate"), FAIL),
     ("invalidated, and filled long ago", lambda log: disk(disk(log.fault(
-        5, "drbd-resync", OTHER, cost=Cost(), ending={"once": True}), 5.1, "Inconsistent"), 15, "UpToDate"), FAIL),
+        5, "drbd-resync", OTHER, cost=Impact(), ending={"once": True}), 5.1, "Inconsistent"), 15, "UpToDate"), FAIL),
     ("behind, as its link is cut", lambda log: disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "Outdated"), PASS),
     # as DRBD 8.4 tells it: who is cut off takes itself for good
     ("behind, as only the source knows", lambda log: disk(disk(log.fault(10, "drbd-link-cut", cost=CUT),

@@ -8,7 +8,7 @@ from fenceline.judge.cluster_fs import cluster_fs_losses
 from fenceline.judge.history import build_history
 from fenceline.judge.outages import outages
 from fenceline.judge.verdict import judge
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, farm, green
 
@@ -86,9 +86,9 @@ def test_an_operator_who_says_that_it_is_off_has_fenced_it_only_if_it_was():
 
 def test_who_was_said_to_be_off_is_what_the_fault_says():
     """Whatever it is called."""
-    said = lost().fault(13, "told-by-a-script", cost=Cost(said_off=frozenset({B}))).append(17, 250, A, to=A).end(30)
+    said = lost().fault(13, "told-by-a-script", cost=Impact(said_off=frozenset({B}))).append(17, 250, A, to=A).end(30)
     assert said.finding(FREEZE).verdict is PASS
-    silent = lost().fault(13, "told-by-a-script", B, cost=Cost()).append(17, 250, A, to=A).end(30)
+    silent = lost().fault(13, "told-by-a-script", B, cost=Impact()).append(17, 250, A, to=A).end(30)
     assert silent.finding(FREEZE).verdict is FAIL
 
 

@@ -8,13 +8,13 @@ import pytest
 
 from fenceline.judge.history import build_history
 from fenceline.judge.settling import open_matters
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, ns, topology
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
-LOST = Cost(lost=frozenset({A}))
+LOST = Impact(lost=frozenset({A}))
 
 
 def relieved(**service: Any) -> Log:
@@ -45,7 +45,7 @@ def between_two(told: float = 30, again: float = 90, **problems: Any) -> Log:
     back."""
     log = relieved()
     log.events = [event for event in log.events if event.kind != "whole"]
-    told_whole(log, told, **problems).fault(again, "hang", B, id=2, cost=Cost(lost=frozenset({B})), healed=again + 5)
+    told_whole(log, told, **problems).fault(again, "hang", B, id=2, cost=Impact(lost=frozenset({B})), healed=again + 5)
     return whole(back(log, again + 2), again + 40)
 
 
@@ -69,7 +69,7 @@ def test_a_service_that_does_not_go_back():
     ("it has no preferred node", lambda: relieved(domain={"nodes": [A, B], "ordered": False, "failback": True})),
     ("it is where it belongs", lambda: relieved(domain={"nodes": [B, A], "failback": True})),
     ("it is told to stay", lambda: relieved(meta={"resource-stickiness": "100"})),
-    ("something else happened", lambda: relieved().fault(40, "move", B, id=2, cost=Cost(disturbed=frozenset({"web"})))),
+    ("something else happened", lambda: relieved().fault(40, "move", B, id=2, cost=Impact(disturbed=frozenset({"web"})))),
     ("its node was lost again", lambda: relieved().off(35, A, "power_off")),
     ("the scenario expects it to be away", lambda: relieved().add(0.2, "scenario", None, "expect", outage="web")),
 ])
@@ -89,7 +89,7 @@ def test_a_service_that_does_not_go_back_between_two_faults():
     ("the next fault came before it was due", lambda: between_two(again=50)),
     ("it had failed on its node", lambda: between_two(failures=["web-vip start on rs-01: error"])),
     ("the cluster was to leave it alone", lambda: between_two(maintenance=True)),
-    ("a fault was in force", lambda: between_two().fault(20, "ban", A, id=3, cost=Cost(
+    ("a fault was in force", lambda: between_two().fault(20, "ban", A, id=3, cost=Impact(
         unfit_for=frozenset({("web", A)})))),
     ("something failed when it was to go back", lambda: told_whole(between_two(), 40, failures=["web-vip start"])),
     ("it went back", lambda: back(between_two(), 35)),
@@ -140,7 +140,7 @@ def test_heartbeat_gives_a_service_back_to_who_joins(joined, verdict):
     for node in ("node1", "node2"):
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, "node1", "node2")
     has(0.2, "node1", True)
-    log.ready(1).fault(5, "x", "node1", healed=9, cost=Cost(lost=frozenset({"node1"})))
+    log.ready(1).fault(5, "x", "node1", healed=9, cost=Impact(lost=frozenset({"node1"})))
     has(6, "node1", False)
     has(7, "node2", True)
     if joined:

@@ -7,7 +7,7 @@ import pytest
 from fenceline.judge import build_history
 from fenceline.judge.causes import Causes, answer_s
 from fenceline.judge.demand import unfenceable
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.damage import device_late, pills_lost
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.load import load_topology
@@ -17,13 +17,13 @@ from tests.judge.test_cluster_fs import lost
 
 CAUSE, ONCE = "fenced only for cause", "one fault, one fencing"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
-LOST, VICTIM, HARMLESS = Cost(lost=frozenset({A})), Cost(victims=frozenset({A})), Cost()
-BAD = Cost(unsteady=frozenset({("heartbeat", B, A)}))
+LOST, VICTIM, HARMLESS = Impact(lost=frozenset({A})), Impact(victims=frozenset({A})), Impact()
+BAD = Impact(unsteady=frozenset({("heartbeat", B, A)}))
 
 
-def deaf(*nodes: str, to: tuple[str, ...] = (A, B, C), network: str = "heartbeat") -> Cost:
+def deaf(*nodes: str, to: tuple[str, ...] = (A, B, C), network: str = "heartbeat") -> Impact:
     """``nodes`` and those in ``to`` don't hear each other on ``network``."""
-    return Cost(unheard=frozenset(link for node in nodes for other in to if other not in nodes
+    return Impact(unheard=frozenset(link for node in nodes for other in to if other not in nodes
                                   for link in ((network, node, other), (network, other, node))))
 
 
@@ -60,7 +60,7 @@ def hanging() -> Log:
     return base().fault(10, "daemon-stop", A, cost=VICTIM, ending={"gone_with": [A]})
 
 
-def again(cost: Cost) -> Log:
+def again(cost: Impact) -> Log:
     """Heartbeats are lost for five minutes at ``cost``, and A is fenced every half minute."""
     log = base().fault(10, "packet-drop", cost=cost)
     for t in range(30, 270, 30):
@@ -94,13 +94,13 @@ def loop() -> Log:
     ("who is lost", lambda: shot(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
     ("the other one", lambda: shot(base().fault(10, "hang", A, cost=LOST), 13, B), FAIL),
     ("who may be fenced though it is not lost",
-     lambda: shot(base().fault(10, "daemon-kill", A, cost=Cost(victims=frozenset({A}))), 13, A), PASS),
+     lambda: shot(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 13, A), PASS),
     ("who hears the other one badly, while the answer to another fault may be due yet",
      lambda: shot(base().fault(10, "hang", A, cost=LOST, healed=14).fault(16, "link-loss", A, id=2, cost=BAD), 20, B),
      PASS),
     ("somebody whom they both hear well", lambda: shot(base(3).fault(10, "link-loss", A, cost=BAD), 13, C), FAIL),
     ("who is only unfit to serve",
-     lambda: shot(base().fault(10, "network-cut", A, cost=Cost(unfit=frozenset({A}))), 13, A), FAIL),
+     lambda: shot(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 13, A), FAIL),
     ("after a harmless fault that was healed",
      lambda: shot(base().fault(10, "config-change", healed=12, cost=HARMLESS), 24, B), FAIL),
     ("in a harmless fault", lambda: shot(base().fault(10, "config-change", cost=HARMLESS), 24, B), FAIL),
@@ -108,20 +108,20 @@ def loop() -> Log:
     ("long after it was healed", lambda: shot(base().fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
     ("who stood still, and nobody missed it", lambda: shot(woken(10.6, missed=False), 19, A), FAIL),
     ("who stood still, and is shot for a daemon that died over and over",
-     lambda: shot(woken(10.6, missed=False).fault(9.8, "daemon-respawn-loop", A, id=2, healed=15, cost=Cost(
+     lambda: shot(woken(10.6, missed=False).fault(9.8, "daemon-respawn-loop", A, id=2, healed=15, cost=Impact(
          victims=frozenset({A}))), 17.3, A), PASS),
     ("who stood still, was missed, and is just back", lambda: shot(woken(14, missed=True), 15.5, A), PASS),
     ("who stood still, was missed, and has been back for longer than an order takes",
      lambda: shot(woken(14, missed=True), 25, A), FAIL),
     ("and could not be fenced before", lambda: shot(woken(14, missed=True).fault(
-        9, "network-cut", B, id=2, healed=14, cost=Cost(disarmed=frozenset({B}))), 25, A), PASS),
+        9, "network-cut", B, id=2, healed=14, cost=Impact(disarmed=frozenset({B}))), 25, A), PASS),
     ("long after, by a device that is slow", lambda: shot(base().fault(
         8, "fence-device-slow", A, id=2, cost=device_late(topology(), A, 10)).fault(
             10, "hang", A, healed=12, cost=LOST), 60, A), PASS),
     ("longer after than things were slower", lambda: shot(base().fault(
-        8, "disk-delay", id=2, cost=Cost(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
+        8, "disk-delay", id=2, cost=Impact(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
     ("long after, by a device that was slow before that", lambda: shot(base().fault(
-        3, "fence-device-slow", A, id=2, healed=5, cost=Cost(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST),
+        3, "fence-device-slow", A, id=2, healed=5, cost=Impact(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST),
         60, A), FAIL),
     ("after the power was back, before it is a member again", lambda: base().fault(
         10, "power-cut", A, healed=12, cost=LOST).off(10, A, "power_off").power(12, A, "on").bmc(50, A).off(50.1, A),
@@ -138,7 +138,7 @@ def loop() -> Log:
     ("the minority of three", lambda: shot(split(3), 13, A), PASS),
     ("the majority of three", lambda: shot(split(3), 13, B), FAIL),
     ("the minority of three, when the third one is there again", lambda: shot(split(3).fault(
-        5, "software-stop", B, id=2, healed=20, cost=Cost(left=frozenset({B}))), 24, A), PASS),
+        5, "software-stop", B, id=2, healed=20, cost=Impact(left=frozenset({B}))), 24, A), PASS),
     ("of three, one hears both others: one of those", lambda: shot(base(3).fault(
         10, "partition-bridge", cost=deaf(A, to=(C,))).parted(12, (A, B), (C,)), 13, C), PASS),
     ("of three, one hears both others: the one in the middle", lambda: shot(base(3).fault(
@@ -156,11 +156,11 @@ def loop() -> Log:
      FAIL),
     ("shut down by itself while another one is lost", lambda: base(3).fault(10, "hang", A, cost=LOST).off(
         20, B, "poweroff"), FAIL),
-    ("rebooted as it was told to", lambda: base().fault(10, "reboot", A, cost=Cost(left=frozenset({A}))).off(
+    ("rebooted as it was told to", lambda: base().fault(10, "reboot", A, cost=Impact(left=frozenset({A}))).off(
         10.1, A, "reboot"), PASS),
     ("asked for, and not done", lambda: base().fault(10, "config-change", cost=HARMLESS).bmc(20, B, ok=False), FAIL),
     ("asked for again, of who is lost", lambda: base().fault(10, "hang", A, cost=LOST).bmc(20, A, ok=False), PASS),
-    ("an outside hand, for a fault", lambda: base().fault(10, "reset", B, cost=Cost(lost=frozenset({B}))).off(
+    ("an outside hand, for a fault", lambda: base().fault(10, "reset", B, cost=Impact(lost=frozenset({B}))).off(
         10, B, "reset"), PASS),
     ("before the first fault, which another promise judges", lambda: shot(base(), 13, A), PASS),
 ])
@@ -172,7 +172,7 @@ def test_fenced_only_for_cause(what, build, verdict):
 @pytest.mark.parametrize(("fenced", "verdict"), [(45, PASS), (16, FAIL)])
 def test_who_waited_for_another_nodes_fencing_may_fail_to_stop_its_file_system(fenced, verdict):
     """rs-02 lost its power and could not be fenced for long; its checks failed, and it shoots rs-01 when it is back."""
-    log = lost().fault(10.6, "power-off", B, cost=Cost(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
+    log = lost().fault(10.6, "power-off", B, cost=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
     log.quorum(fenced + 4, B, True, A, B).quorum(fenced + 4, A, True, A, B)
     finding = judged(shot(log, fenced + 12, A), CAUSE)
     assert finding.verdict is verdict, finding.reason
@@ -209,9 +209,9 @@ def test_who_was_fenced_without_a_cause_is_named():
     ("a cable that is pulled again", lambda: shot(shot(base().fault(10, "link-flap", A, cost=deaf(A)).add(
         10, "fabric", A, "link.down", network="heartbeat"), 13, A).add(
         40, "fabric", A, "link.down", network="heartbeat").parted(42, (A,), (B,)), 43, A), PASS),
-    ("again and again, for heartbeats that are lost as often", lambda: again(BAD | Cost(apart_a_minute=2)), PASS),
+    ("again and again, for heartbeats that are lost as often", lambda: again(BAD | Impact(apart_a_minute=2)), PASS),
     ("again and again, for heartbeats that are lost once in an hour", lambda: again(
-        BAD | Cost(apart_a_minute=0.02)), FAIL),
+        BAD | Impact(apart_a_minute=0.02)), FAIL),
     ("again and again, for heartbeats that are lost nobody knows how often", lambda: again(BAD), PASS),
     ("two whose orders crossed", lambda: base().fault(10, "network-cut", A, cost=deaf(A)).bmc(12, A, took=2).bmc(
         12.1, B, took=2).off(13, A).off(13.1, B), PASS),
@@ -236,7 +236,7 @@ def test_a_fence_loop_is_named():
 
 
 def test_a_majority_that_is_off_leaves_nobody_to_go_on():
-    log = base(3).fault(10, "power-cut", B, id=2, cost=Cost(lost=frozenset({B}))).off(10, B, "power_off")
+    log = base(3).fault(10, "power-cut", B, id=2, cost=Impact(lost=frozenset({B}))).off(10, B, "power_off")
     log.fault(20, "network-cut", A, cost=deaf(A)).end(60)
     causes = Causes(build_history(log.events, log.topology))
     assert not causes.splitting(C, ns(22)), "one of three has no quorum: it may fence nobody"
@@ -255,7 +255,7 @@ def test_what_the_loss_of_most_pills_costs_comes_with_the_disk_that_leaves_too_f
     three = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
     one, other = pills_lost(three, ["www", "p1"]), pills_lost(three, ["p3"])
 
-    def log(*costs: Cost) -> Log:
+    def log(*costs: Impact) -> Log:
         log = Log(three).baseline().ready(1)
         for number, cost in enumerate(costs):
             log.fault(10 + number, "disk-errors", id=number, cost=cost)
@@ -280,8 +280,8 @@ def test_two_whose_pills_crossed_have_raced(written, verdict):
 def test_who_has_no_quorum_resets_itself_where_only_the_watchdog_fences(sbd, device, verdict):
     """The quorum device was away, and the other node was shut down for an update."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
-    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Cost(quorum_device=device))
-    log.fault(20, "shutdown", B, id=2, cost=Cost(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
+    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=device))
+    log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
     assert judged(log.off(35, A, "watchdog"), CAUSE).verdict is verdict
 
 
@@ -289,8 +289,8 @@ def test_who_has_no_quorum_resets_itself_where_only_the_watchdog_fences(sbd, dev
 def test_who_resets_itself_at_every_boot_for_the_quorum_that_it_never_got_is_in_a_loop(regained, verdict):
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))})
-    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Cost(quorum_device=True))
-    log.fault(20, "shutdown", B, id=2, cost=Cost(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
+    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
+    log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
     log.off(35, A, "watchdog").power(36, A, "on").agent(50, A).quorum(51, A, regained, A).quorum(60, A, False, A)
     assert judged(log.off(70, A, "watchdog"), ONCE).verdict is verdict
 
@@ -299,19 +299,19 @@ def test_machines_that_ran_before_the_log_began_were_not_off():
     """Two of three votes are there, while the quorum device is away."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))})
-    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Cost(quorum_device=True))
+    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
     assert judged(log.off(35, A, "watchdog"), CAUSE).verdict is FAIL
 
 
 @pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
 def test_a_node_that_was_told_to_reboot_does_so_once(again, verdict):
-    log = Log(topology(3)).baseline().ready(1).fault(10, "reboot", B, cost=Cost(left=frozenset({B})))
+    log = Log(topology(3)).baseline().ready(1).fault(10, "reboot", B, cost=Impact(left=frozenset({B})))
     log.off(11, B, "reboot").power(12, B, "on").agent(30, B)
     if again:
         log.off(40, B, "reboot").power(41, B, "on").agent(60, B)
     finding = judged(log.quorum(80, B, True, A, B), ONCE)
     assert finding.verdict is verdict, finding.reason
-    twice = log.fault(100, "reboot", B, id=2, cost=Cost(left=frozenset({B}))).off(101, B, "reboot")
+    twice = log.fault(100, "reboot", B, id=2, cost=Impact(left=frozenset({B}))).off(101, B, "reboot")
     assert judged(twice, ONCE).verdict is verdict
 
 
@@ -341,7 +341,7 @@ def test_who_lost_its_power_and_is_a_member_again_is_not_shot_for_that(what, bui
 ])
 def test_who_is_unclean_while_it_is_alone_is_fenced_when_somebody_can(what, unclean, back, fenced, verdict):
     """Found by chaos: a stop failed on the only node that ran, and its peer took 40 s to boot."""
-    log = base().fault(2, "power-off", B, id=2, cost=Cost(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
+    log = base().fault(2, "power-off", B, id=2, cost=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
     log.power(back - 5, B, "on").agent(back - 4, B).quorum(back, B, True, A, B)
     log.fault(10, "process-exhaustion", A, cost=VICTIM, healed=14)
     if unclean:
@@ -350,17 +350,17 @@ def test_who_is_unclean_while_it_is_alone_is_fenced_when_somebody_can(what, uncl
 
 
 @pytest.mark.parametrize(("name", "cost", "healed", "verdict"), [
-    ("gfs2-iscsi", Cost(unmanaged=frozenset({"farm"})), None, PASS),
-    ("gfs2-iscsi", Cost(unmanaged_on=frozenset({("farm", "gfs-01")})), None, PASS),
-    ("gfs2-iscsi", Cost(unmanaged_on=frozenset({("farm", "gfs-02")})), None, FAIL),
-    ("gfs2-iscsi", Cost(unmanaged=frozenset({"farm"})), 8, FAIL), ("gfs2-iscsi", HARMLESS, None, FAIL),
-    ("web-iscsi", Cost(unmanaged=frozenset({"web"})), None, FAIL)])
+    ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), None, PASS),
+    ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-01")})), None, PASS),
+    ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-02")})), None, FAIL),
+    ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), 8, FAIL), ("gfs2-iscsi", HARMLESS, None, FAIL),
+    ("web-iscsi", Impact(unmanaged=frozenset({"web"})), None, FAIL)])
 def test_who_leaves_in_maintenance_with_a_cluster_file_system_mounted_is_fenced(name, cost, healed, verdict):
     """Seen: dlm_controld's "fence request 1 ... procdown", after a reboot."""
     about = load_topology(name)
     node = about.cluster_nodes[0]
     log = Log(about).ready(1).fault(5, "maintenance", healed=healed, cost=cost)
-    log.fault(10, "reboot", node, id=2, cost=Cost(left=frozenset({node})))
+    log.fault(10, "reboot", node, id=2, cost=Impact(left=frozenset({node})))
     assert shot(log, 12, node).end(60).finding(CAUSE).verdict is verdict
 
 
@@ -369,6 +369,6 @@ def test_who_leaves_in_maintenance_with_a_cluster_file_system_mounted_is_fenced(
     (12, 20, 28, 21, FAIL), (5, None, 28, 21, FAIL)])
 def test_who_left_in_maintenance_is_fenced_where_that_ends_before_it_is_back(since, until, back, fenced, verdict):
     """Seen: "node2 will be fenced: fence-node1 is thought to be active there"."""
-    log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Cost(unmanaged=frozenset({"web"})))
-    log.fault(10, "software-stop", B, id=2, healed=back, cost=Cost(left=frozenset({B})))
+    log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Impact(unmanaged=frozenset({"web"})))
+    log.fault(10, "software-stop", B, id=2, healed=back, cost=Impact(left=frozenset({B})))
     assert shot(log, fenced, B).end(60).finding(CAUSE).verdict is verdict

@@ -8,7 +8,7 @@ from fenceline.judge import build_history
 from fenceline.judge.faultlog import fault_records
 from fenceline.judge.history import Edge, Ended, History
 from fenceline.judge.impairment import impairments
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from tests.judge.logs import MOUNT, PORT, VIP, A, B, Log, ns
 
 KEY = ("mount", MOUNT)
@@ -160,7 +160,7 @@ def test_an_empty_log():
 def test_a_reset_is_over_when_its_machine_is_back_though_it_was_off_for_no_time():
     """In virtual time all of it has one stamp (seen: a client that was reset was lost for ever, and its answers were
     none)."""
-    log = Log().fault(10, "reset", A, cost=Cost(lost=frozenset({A})), ending={"gone_with": [A]})
+    log = Log().fault(10, "reset", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.off(10, A, "reset").power(10, A, "on").quorum(14, A, True, A, B)
     assert [record.over_ns for record in fault_records(history(log))] == [ns(14)]
     assert impairments(history(log))[-1][1].cost.lost == frozenset()

@@ -9,7 +9,7 @@ from fenceline.judge import build_history, survivable
 from fenceline.judge.demand import legitimate_victims, obstacle
 from fenceline.judge.impairment import impairments
 from fenceline.judge.settling import open_matters
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, C, Log, farm, topology
@@ -48,10 +48,10 @@ def test_a_restricted_domain_must_keep_a_node():
 
 
 def test_a_node_that_cannot_be_fenced_blocks():
-    cost = Cost(lost=frozenset({A}), unfenceable=frozenset({A}))
+    cost = Impact(lost=frozenset({A}), unfenceable=frozenset({A}))
     assert "can't be fenced" in obstacle(topology(2), "web", cost)
     assert obstacle(topology(2, fencing="none"), "web", cost) is None
-    assert obstacle(topology(2), "web", Cost(unfenceable=frozenset({A}))) is None
+    assert obstacle(topology(2), "web", Impact(unfenceable=frozenset({A}))) is None
 
 
 @pytest.mark.parametrize(("what", "build", "lost"), [
@@ -74,8 +74,8 @@ def test_a_node_that_cannot_be_fenced_blocks():
     ("paused, reset", lambda log: log.power(5, A, "paused").off(6, A).power(7, A, "on").quorum(9, A, True, A), ""),
     ("nobody is out where all may be shot", lambda log: log.fault(5, "packet-drop", network="heartbeat", percent=50),
      ""),
-    ("what it says that it costs", lambda log: log.fault(5, "meteorite", A, cost=Cost(lost=frozenset({B}))), B),
-    ("nothing, if it says so", lambda log: log.fault(5, "meteorite", A, cost=Cost()), ""),
+    ("what it says that it costs", lambda log: log.fault(5, "meteorite", A, cost=Impact(lost=frozenset({B}))), B),
+    ("nothing, if it says so", lambda log: log.fault(5, "meteorite", A, cost=Impact()), ""),
     ("an old log's fault that nobody knows takes its targets", lambda log: log.fault(5, "meteorite", B), B),
     ("and nothing where it had none", lambda log: log.fault(5, "meteorite"), ""),
     ("hung, fenced, and well again", lambda log: log.fault(4, "hang", A).off(5, A).power(6, A, "on").quorum(
@@ -183,7 +183,7 @@ def test_liveness(what, log, verdict, word):
 
 def starved() -> Log:
     """A member gets no CPU and may be fenced for it, and can't be."""
-    return base().fault(4, "fence-device-dead", A, id=2).fault(5, "cpu-overload", A, cost=Cost(victims=frozenset({A})))
+    return base().fault(4, "fence-device-dead", A, id=2).fault(5, "cpu-overload", A, cost=Impact(victims=frozenset({A})))
 
 
 def watched() -> Log:
@@ -211,21 +211,21 @@ def test_who_may_be_fenced_and_cannot_be_excuses_only_where_the_cluster_wants_to
     ("for a moment", outage(base(), 6), PASS),
     ("while it forms", outage(Log(topology()).baseline(), 9), PASS),
     ("while there is a fault that hits its node", outage(base().fault(
-        4, "daemon-kill", A, cost=Cost(victims=frozenset({A}))), 9), PASS),
+        4, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 9), PASS),
     ("while there is one that makes things slower", outage(base().fault(
-        4, "packet-drop", cost=Cost(slower_s=1)), 9), PASS),
+        4, "packet-drop", cost=Impact(slower_s=1)), 9), PASS),
     ("while there is one that makes its node slower", outage(base().fault(
-        4, "cpu-slow", A, cost=Cost(slower_s=1)), 9, who=A), PASS),
+        4, "cpu-slow", A, cost=Impact(slower_s=1)), 9, who=A), PASS),
     ("while there is one that makes the standby slower", outage(base().fault(
-        4, "cpu-slow", B, cost=Cost(slower_s=1)), 9, who=A), FAIL),
+        4, "cpu-slow", B, cost=Impact(slower_s=1)), 9, who=A), FAIL),
     ("while only its fencing device is dead", outage(base().fault(
-        4, "fence-device-dead", A, cost=Cost(unfenceable=frozenset({A}))), 9, who=A), FAIL),
-    ("while there is one that takes nothing away", outage(base().fault(4, "config-change", cost=Cost()), 9), FAIL),
-    ("while the standby is lost", outage(base().fault(4, "power-off", B, cost=Cost(lost=frozenset({B}))), 9, who=A),
+        4, "fence-device-dead", A, cost=Impact(unfenceable=frozenset({A}))), 9, who=A), FAIL),
+    ("while there is one that takes nothing away", outage(base().fault(4, "config-change", cost=Impact()), 9), FAIL),
+    ("while the standby is lost", outage(base().fault(4, "power-off", B, cost=Impact(lost=frozenset({B}))), 9, who=A),
      FAIL),
-    ("long after it", outage(base().fault(4, "config-change", healed=5, cost=Cost()), 109, begin=105), FAIL),
+    ("long after it", outage(base().fault(4, "config-change", healed=5, cost=Impact()), 109, begin=105), FAIL),
     ("until a fault comes, for which it is stopped", outage(base().fault(
-        8, "service-kill", A, cost=Cost(disturbed=frozenset({"web"}))).listen(8, A, False).listen(9, A), 9), FAIL),
+        8, "service-kill", A, cost=Impact(disturbed=frozenset({"web"}))).listen(8, A, False).listen(9, A), 9), FAIL),
     ("as it was stopped, which is judged elsewhere", outage(base().listen(5, A, False).listen(9, A), 9), PASS),
 ])
 def test_a_budget_is_for_what_has_a_cause(what, log, verdict):
@@ -235,8 +235,8 @@ def test_a_budget_is_for_what_has_a_cause(what, log, verdict):
 
 @pytest.mark.parametrize(("slow", "fenced", "verdict"), [(A, A, PASS), (B, A, FAIL), (A, None, FAIL)])
 def test_a_slow_fencing_device_gives_time_only_where_it_has_to_act(slow, fenced, verdict):
-    log = base().fault(2, "fence-device-slow", slow, id=2, cost=Cost(fencing_slower=frozenset({(slow, 10)}))).fault(
-        4, "power-off", A, cost=Cost(lost=frozenset({A})))
+    log = base().fault(2, "fence-device-slow", slow, id=2, cost=Impact(fencing_slower=frozenset({(slow, 10)}))).fault(
+        4, "power-off", A, cost=Impact(lost=frozenset({A})))
     if fenced:
         log.bmc(6, fenced, took=9).off(15, fenced)
     finding = outage(log, 19).finding("liveness at the end")
@@ -246,7 +246,7 @@ def test_a_slow_fencing_device_gives_time_only_where_it_has_to_act(slow, fenced,
 @pytest.mark.parametrize(("times", "verdict"), [(1, PASS), (2, PASS), (8, FAIL)])
 def test_nor_is_a_service_away_for_a_moment_again_and_again(times, verdict):
     """Nothing had befallen it, and each time was too short to be judged by itself."""
-    log = base().fault(5, "clock-step", B, healed=8, cost=Cost())
+    log = base().fault(5, "clock-step", B, healed=8, cost=Impact())
     for begin in range(10, 10 + 5 * times, 5):
         log.good(begin, begin + 4.2, A).bad(begin + 4.2, begin + 5, took=0.01)
     finding = log.good(10 + 5 * times, 60, A).end(60).finding("liveness at the end")
@@ -257,7 +257,7 @@ def test_nor_is_a_service_away_for_a_moment_again_and_again(times, verdict):
 @pytest.mark.parametrize(("silent", "build", "verdict"), [
     (60, lambda log: log, FAIL),
     (25, lambda log: log, PASS),
-    (60, lambda log: log.fault(9, "session-logout", B, cost=Cost(unfit_for=frozenset({("web", B)}))), PASS),
+    (60, lambda log: log.fault(9, "session-logout", B, cost=Impact(unfit_for=frozenset({("web", B)}))), PASS),
     (60, lambda log: log.listen(10, B, False), PASS),  # which is judged elsewhere
 ])
 def test_of_a_service_that_is_active_on_all_nodes_none_is_silent_for_nothing(silent, build, verdict):
@@ -289,20 +289,20 @@ def test_a_fenced_node_that_still_boots_is_no_reserve():
 def test_nor_is_one_whose_pacemaker_sbd_holds_back_at_its_boot(stopped, verdict):
     """Seen: Corosync had its quorum 14 s before Pacemaker was started, and the other node was stopped in between."""
     log = Log(topology().model_copy(update={"fencing": load_topology("web-iscsi-sbd").fencing})).baseline().ready(0.5)
-    log.fault(2, "reset", B, healed=8, cost=Cost(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
-    log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, cost=Cost(left=frozenset({A})))
+    log.fault(2, "reset", B, healed=8, cost=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
+    log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, cost=Impact(left=frozenset({A})))
     log.listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(stopped + 33, B)
     finding = outage(log, stopped + 33, begin=stopped).finding("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
 @pytest.mark.parametrize(("waits", "cost", "seen", "verdict"), [
-    (True, Cost(victims=frozenset({B})), (A, B), PASS), (False, Cost(victims=frozenset({B})), (A, B), FAIL),
-    (True, Cost(), (A, B), FAIL), (True, Cost(victims=frozenset({B})), (B,), FAIL)])
+    (True, Impact(victims=frozenset({B})), (A, B), PASS), (False, Impact(victims=frozenset({B})), (A, B), FAIL),
+    (True, Impact(), (A, B), FAIL), (True, Impact(victims=frozenset({B})), (B,), FAIL)])
 def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, seen, verdict):
     """Of three, rs-03 is off. Not where it was not to wait, ended for nothing, or misses who is there."""
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
-    log.fault(2, "power-cut", C, cost=Cost(lost=frozenset({C}))).off(2, C, "power_off")
+    log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
     finding = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).finding("liveness at the end")
     assert finding.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in finding.reason
@@ -329,7 +329,7 @@ def test_an_end_that_nobody_saw_is_not_known():
 @pytest.mark.parametrize(("end", "verdict", "word"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
 def test_who_answers_and_takes_no_record_is_of_no_use(end, verdict, word):
     """Its disk is full, or can only be read."""
-    log = base().fault(10, "disk-full", A, cost=Cost(victims=frozenset({A}))).good(0, 60, A, every=.1)
+    log = base().fault(10, "disk-full", A, cost=Impact(victims=frozenset({A}))).good(0, 60, A, every=.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
         log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else .01)
     finding = log.end(60).finding("liveness at the end")
@@ -342,7 +342,7 @@ def test_a_record_that_was_under_way_at_the_end_tells_nothing():
 
 
 def test_a_service_that_has_only_just_come_back_may_have_a_record_under_way():
-    log = base().fault(12, "hang", A, cost=Cost(victims=frozenset({A}))).append(11.8, 1, A)
+    log = base().fault(12, "hang", A, cost=Impact(victims=frozenset({A}))).append(11.8, 1, A)
     log.good(0, 12, A, every=.1).bad(12, 17).good(17, 18, A, every=.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
     assert log.finding("liveness at the end").verdict is PASS
@@ -350,8 +350,8 @@ def test_a_service_that_has_only_just_come_back_may_have_a_record_under_way():
 
 def test_two_outages_between_two_records_are_none_of_its_own():
     """It was back for a moment when the next fault came."""
-    log = base().fault(10, "hang", A, cost=Cost(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=.1)
-    log.fault(18, "hang", B, id=2, cost=Cost(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=.1).bad(18, 25)
+    log = base().fault(10, "hang", A, cost=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=.1)
+    log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=.1).bad(18, 25)
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
     finding = log.good(25, 60, A, every=.1).append(26.1, 20, A).end(60).finding("liveness at the end")
@@ -361,12 +361,12 @@ def test_two_outages_between_two_records_are_none_of_its_own():
 def times(count: int, each: float, budget: float = 10.0, second_fault: bool = False) -> Log:
     """``count`` outages of ``each`` s after one fault, 4 s apart."""
     log = Log(topology(budget=budget)).baseline().ready(1).good(0.1, 10, A)
-    log.fault(10, "hang", A, cost=Cost(victims=frozenset({A})))
+    log.fault(10, "hang", A, cost=Impact(victims=frozenset({A})))
     log.listen(10.1, A, False).vip(10.1, A, False).mount(10.1, A, False).mount(13.8, B).vip(13.8, B).listen(13.9, B)
     for number in range(count):
         begin = 10 + number * (each + 4)
         if second_fault and number == count - 1:
-            log.fault(begin - 1, "hang", A, id=2, cost=Cost(victims=frozenset({A})))
+            log.fault(begin - 1, "hang", A, id=2, cost=Impact(victims=frozenset({A})))
         log.bad(begin, begin + each, took=0.01).good(begin + each, begin + each + 4, B)
     return log.end(10 + count * (each + 4))
 
@@ -379,13 +379,13 @@ def test_the_outages_of_one_fault_keep_within_one_budget():
     assert times(2, 4).finding("liveness at the end").verdict is Verdict.PASS
     assert times(3, 4, budget=13).finding("liveness at the end").verdict is Verdict.PASS
     assert times(3, 4, second_fault=True).finding("liveness at the end").verdict is Verdict.PASS
-    harmless = times(3, 4).fault(24, "config-change", healed=25, id=3, cost=Cost())
+    harmless = times(3, 4).fault(24, "config-change", healed=25, id=3, cost=Impact())
     assert harmless.finding("liveness at the end").verdict is Verdict.FAIL
 
 
-def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Cost:
+def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Impact:
     """These links are lost, both ways."""
-    return Cost(unheard=frozenset((network, *pair) for network in networks for one, other in links
+    return Impact(unheard=frozenset((network, *pair) for network in networks for one, other in links
                                   for pair in ((one, other), (other, one))), **more)
 
 
@@ -393,22 +393,22 @@ def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), *
     ("two of three don't hear each other: either goes on with the third", topology(3), three((A, B)), True, {A, B}),
     ("one of three hears nobody", topology(3), three((A, B), (A, C)), True, {A}),
     ("nobody hears anybody", topology(3), three((A, B), (A, C), (B, C)), False, {A, B, C}),
-    ("one way is enough", topology(2), Cost(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
+    ("one way is enough", topology(2), Impact(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
     ("in another network nobody listens", topology(2), three((A, B), networks=("storage",)), True, set()),
     ("the largest part can't fence the other", topology(3), three((A, B), (A, C), unfenceable=frozenset({A})), False,
      {A}),
-    ("nor who reaches no device", topology(2), Cost(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
-    ("the device's vote decides, and is lost", topology(2, policy="qdevice"), Cost(
+    ("nor who reaches no device", topology(2), Impact(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
+    ("the device's vote decides, and is lost", topology(2, policy="qdevice"), Impact(
         lost=frozenset({A}), quorum_device=True), False, {A}),
-    ("by itself it is missed by nobody", topology(2, policy="qdevice"), Cost(quorum_device=True), True, set()),
-    ("only one hears the device", topology(2, policy="qdevice"), Cost(
+    ("by itself it is missed by nobody", topology(2, policy="qdevice"), Impact(quorum_device=True), True, set()),
+    ("only one hears the device", topology(2, policy="qdevice"), Impact(
         lost=frozenset({A}), unheard=frozenset({("management", A, "qd-01")})), True, {A}),
-    ("the other one does not", topology(2, policy="qdevice"), Cost(
+    ("the other one does not", topology(2, policy="qdevice"), Impact(
         lost=frozenset({B}), unheard=frozenset({("management", A, "qd-01")})), False, {B}),
-    ("who left in order is no victim", topology(3), Cost(left=frozenset({A})), True, set()),
-    ("but is missed", topology(3), Cost(left=frozenset({A, B})), False, set()),
-    ("too many votes are expected", topology(3), Cost(votes=5, left=frozenset({A})), False, set()),
-    ("a network that shakes", topology(2), Cost(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
+    ("who left in order is no victim", topology(3), Impact(left=frozenset({A})), True, set()),
+    ("but is missed", topology(3), Impact(left=frozenset({A, B})), False, set()),
+    ("too many votes are expected", topology(3), Impact(votes=5, left=frozenset({A})), False, set()),
+    ("a network that shakes", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
 ])
 def test_what_is_owed_and_who_may_be_fenced(what, about, cost, owed, victims):
     assert (obstacle(about, "web", cost) is None) is owed
@@ -416,14 +416,14 @@ def test_what_is_owed_and_who_may_be_fenced(what, about, cost, owed, victims):
 
 
 @pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
-@pytest.mark.parametrize(("others", "owed"), [(Cost(), True), (Cost(unfit=frozenset({B})), False)])
+@pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
 def test_a_node_that_is_out_of_files_or_processes_needs_another_one_to_take_over(name, others, owed):
     """Found by chaos: the standby's Pacemaker was stopped, and the service was demanded of who could open no file."""
     assert (obstacle(topology(2), "web", make_fault(name, node=A).costs(topology(2)) | others) is None) is owed
 
 
 def left_alone(**cost) -> Log:
-    return base(3).fault(2, "told to leave it", cost=Cost(**cost))
+    return base(3).fault(2, "told to leave it", cost=Impact(**cost))
 
 
 @pytest.mark.parametrize(("what", "log", "verdict"), [
@@ -454,7 +454,7 @@ def test_what_is_left_alone_is_excused_only_if_something_befell_it(what, log, ve
 ])
 def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
     """Seen: of three nodes the one that was to shoot had no cable to the devices, and nobody else did."""
-    log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Cost(lost=frozenset({A})))
+    log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
     finding = build(log.bad(5, 40, every=0.5)).end(42).finding("liveness at the end")
     assert finding.verdict is FAIL and (f"{A}, which had it, was missed and never fenced" in finding.reason) == said
 
@@ -464,11 +464,11 @@ def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
     (False, {"unfenceable": frozenset({A})}, PASS)])
 def test_who_is_known_to_be_fenced_need_not_be_fenced_again(answered, what, verdict):
     """The device breaks when it has done its work, or before it could say so."""
-    log = base().good(0, 5, A).fault(5, "hang", A, cost=Cost(lost=frozenset({A})), ending={"gone_with": [A]})
+    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.power(5, A, "paused").quorum(6, B, True, B).bmc(7, A, "off").off(7.1, A)
     if answered:
         log.bmc(7.5, A, "status")
-    log.fault(8, "fence-device-dead", A, id=2, cost=Cost(**what))
+    log.fault(8, "fence-device-dead", A, id=2, cost=Impact(**what))
     finding = log.bad(5, 100, every=.2).end(100).finding("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
@@ -479,7 +479,7 @@ def test_a_service_that_no_client_can_ask_has_its_budget_too(back, end, verdict)
     """A file system and an address: what uses them the cluster does not start."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     del raw["services"]["web"]["group"][2]
-    log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "hang", A, cost=Cost(lost=frozenset({A})))
+    log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
     log.power(5, A, "paused").quorum(6, B, True, B).off(7, A)
     if back:
         log.mount(back - .2, B).vip(back, B)
@@ -491,7 +491,7 @@ def test_a_service_that_no_client_can_ask_has_its_budget_too(back, end, verdict)
 
 
 @pytest.mark.parametrize(("cost", "verdict"), [
-    (Cost(unfit=frozenset({A})), FAIL), (Cost(unfit=frozenset({B})), PASS), (Cost(disturbed=frozenset({"web"})), PASS)])
+    (Impact(unfit=frozenset({A})), FAIL), (Impact(unfit=frozenset({B})), PASS), (Impact(disturbed=frozenset({"web"})), PASS)])
 def test_a_fault_elsewhere_excuses_no_node_that_is_silent_while_the_others_write(cost, verdict):
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):
@@ -506,7 +506,7 @@ def test_a_fault_elsewhere_excuses_no_node_that_is_silent_while_the_others_write
 @pytest.mark.parametrize(("silent", "verdict"), [(20, PASS), (50, FAIL)])
 def test_what_took_a_service_away_from_its_node_is_felt_where_it_went_only_for_a_moment(silent, verdict):
     """The other node stays off; where the service is now, all is well."""
-    log = base().fault(10, "power-off", A, cost=Cost(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
+    log = base().fault(10, "power-off", A, cost=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
     finding = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).finding("liveness at the end")
     assert finding.verdict is verdict, finding.reason
@@ -519,7 +519,7 @@ def test_who_is_a_member_again_serves_again(served, verdict):
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):
         log.mount(0.02, node, fstype="gfs2").listen(0.02, node)
-    log.fault(10, "power-off", B, healed=15, cost=Cost(lost=frozenset({B}))).off(10, B, "power_off")
+    log.fault(10, "power-off", B, healed=15, cost=Impact(lost=frozenset({B}))).off(10, B, "power_off")
     log.quorum(11, A, True, A, C).power(15, B, "on").agent(20, B).quorum(25, B, True, A, B, C)
     log.mount(served, B, fstype="gfs2").listen(served, B)
     for step in range(480):

@@ -9,16 +9,16 @@ import pytest
 
 from fenceline.judge import build_history
 from fenceline.judge.stints import Lost, interruptions
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, C, Log, farm, green, topology
 
 MOVED = "moved only for cause"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
-HARMLESS, WEB = Cost(), Cost(disturbed=frozenset({"web"}))
-ALONE = Cost(unmanaged=frozenset({"web"}))
-LOST_A, LOST_B = Cost(lost=frozenset({A})), Cost(lost=frozenset({B}))
+HARMLESS, WEB = Impact(), Impact(disturbed=frozenset({"web"}))
+ALONE = Impact(unmanaged=frozenset({"web"}))
+LOST_A, LOST_B = Impact(lost=frozenset({A})), Impact(lost=frozenset({B}))
 
 
 def about(**service: Any) -> Log:
@@ -52,14 +52,14 @@ def away(log: Log | None = None) -> Log:
 
 def split() -> Log:
     """rs-01 is fenced over a cut heartbeat, rs-02 has ``web``; both are members again at 20 s."""
-    log = base().fault(10, "network-cut", A, healed=18, cost=Cost(unheard=frozenset(
+    log = base().fault(10, "network-cut", A, healed=18, cost=Impact(unheard=frozenset(
         {("heartbeat", A, B), ("heartbeat", B, A)}))).quorum(11, B, True, B).off(12, A).mount(13, B).vip(13, B)
     return log.listen(13, B).power(13, A, "on").agent(15, A).quorum(20, A, True, A, B).quorum(20, B, True, A, B)
 
 
 def met() -> Log:
     """Nobody is fenced over a cut heartbeat: both have ``web`` until they meet, and rs-01 alone from then on."""
-    log = base().fault(10, "network-cut", A, healed=30, cost=Cost(unheard=frozenset(
+    log = base().fault(10, "network-cut", A, healed=30, cost=Impact(unheard=frozenset(
         {("heartbeat", A, B), ("heartbeat", B, A)}))).mount(13, B).vip(13, B).listen(13, B)
     log.quorum(11, A, True, A).quorum(11, B, True, B).quorum(31, A, True, A, B).quorum(31, B, True, A, B)
     log.listen(32, A, False).listen(32.1, B, False).vip(32.2, A, False).vip(32.2, B, False)
@@ -76,7 +76,7 @@ def flapping(times: int, log: Log | None = None) -> Log:
 
 def unpinged(healed: float) -> Log:
     """No node may have the service while a ping node is away: its loss counts after 6 s."""
-    return base().fault(10, "ping-lost", healed=healed, cost=Cost(stopped=frozenset({"web"})), ending={"borne_s": 6})
+    return base().fault(10, "ping-lost", healed=healed, cost=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6})
 
 
 def drawn_back() -> Log:
@@ -87,20 +87,20 @@ def drawn_back() -> Log:
     return moved(log.mount(10, A).vip(10.1, A).listen(10.2, A), 30, A, B)
 
 
-def alone(cost: Cost, *seen: str, **quorum: Any) -> Log:
+def alone(cost: Impact, *seen: str, **quorum: Any) -> Log:
     """Of three, rs-03 is off; from 20 s on a fault costs ``cost``, and rs-01 has no quorum, sees ``seen`` and stops
     ``web`` until 42 s."""
-    log = base(3, **quorum).fault(5, "power-cut", C, cost=Cost(lost=frozenset({C}))).off(5, C, "power_off")
+    log = base(3, **quorum).fault(5, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(5, C, "power_off")
     log.quorum(7, A, True, A, B).fault(20, "some-fault", id=2, healed=38, cost=cost).quorum(22, A, False, *seen)
     return log.listen(23, A, False).quorum(40, A, True, A, B).listen(42, A)
 
 
-LOSSY = Cost(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+LOSSY = Impact(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
 
 
 def stopped_slowly(begun: float, node: str = A, resource: str = "web-daemon") -> Log:
     """rs-01 is unfit from 10 to 20 s; ``node`` begins a stop at ``begun``, and ``web`` shows that at 50 s."""
-    log = base().fault(10, "interface-down", A, healed=20, cost=Cost(unfit=frozenset({A})))
+    log = base().fault(10, "interface-down", A, healed=20, cost=Impact(unfit=frozenset({A})))
     return mended(log.add(begun, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
 
 
@@ -119,13 +119,13 @@ def judged(log: Log, end: float = 120):
     ("in a fault that is no reason", lambda: moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B), FAIL),
     ("in a fault of the other node", lambda: moved(base().fault(10, "hang", B, cost=LOST_B), 20, A, B), FAIL),
     ("its node is unfit", lambda: moved(base().fault(
-        10, "network-cut", A, cost=Cost(unfit=frozenset({A}))), 20, A, B), PASS),
+        10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 20, A, B), PASS),
     ("its node may be fenced", lambda: moved(base().fault(
-        10, "daemon-kill", A, cost=Cost(victims=frozenset({A}))), 20, A, B), PASS),
+        10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 20, A, B), PASS),
     ("an administrator moves it", lambda: moved(base().fault(10, "move", B, cost=WEB), 12, A, B), PASS),
     ("an administrator had moved it, and that draws it back later", drawn_back, FAIL),
     ("an administrator moves another one", lambda: moved(base().fault(
-        10, "move", B, cost=Cost(disturbed=frozenset({"other"}))), 12, A, B), FAIL),
+        10, "move", B, cost=Impact(disturbed=frozenset({"other"}))), 12, A, B), FAIL),
     ("after a moment", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 14, A, B), PASS),
     ("long after it was healed", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 60, A, B), FAIL),
     ("mended in place", lambda: mended(base().fault(10, "service-kill", A, cost=WEB), 11, A), PASS),
@@ -137,7 +137,7 @@ def judged(log: Log, end: float = 120):
         10, "hang", A, healed=14, cost=LOST_A).power(10, A, "paused").power(14, A, "resumed").quorum(
         11.2, B, True, B).quorum(14.4, B, True, A, B), 40, A, B), FAIL),
     ("its node was cut off from the clients long ago: no check hung", lambda: moved(base().fault(
-        10, "network-cut", A, healed=15, cost=Cost(unfit=frozenset({A}))), 42, A, B), FAIL),
+        10, "network-cut", A, healed=15, cost=Impact(unfit=frozenset({A}))), 42, A, B), FAIL),
     ("its node stood still for a moment, and nobody missed it", lambda: moved(base().fault(
         10, "hang", A, healed=10.6, cost=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"), 19, A, B), FAIL),
     ("a check that was begun long after it", lambda: mended(base().fault(
@@ -149,9 +149,9 @@ def judged(log: Log, end: float = 120):
     ("mended in place, and moved for the same", lambda: moved(mended(
         base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A, B), FAIL),
     ("mended in place where the fault goes on, and moved away from there", lambda: moved(mended(base().fault(
-        10, "memory-pressure", A, cost=Cost(unfit=frozenset({A}))), 11, A), 30, A, B), PASS),
+        10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A), 30, A, B), PASS),
     ("mended without end where the fault goes on", lambda: mended(mended(base().fault(
-        10, "memory-pressure", A, cost=Cost(unfit=frozenset({A}))), 11, A), 30, A), FAIL),
+        10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A), 30, A), FAIL),
     ("a start that takes two attempts", lambda: base().fault(10, "hang", A, cost=LOST_A).off(12, A).mount(14, B).vip(
         14.5, B).listen(15, B).listen(15.3, B, False).listen(17, B), PASS),
     ("mended in place on the node that took over", lambda: mended(away(), 40, B), FAIL),
@@ -160,14 +160,14 @@ def judged(log: Log, end: float = 120):
     ("there and back under one fault", lambda: flapping(2), FAIL),
     ("it stops for nothing, and stays down", lambda: base().listen(20, A, False), FAIL),
     ("its storage host is gone", lambda: mended(base().fault(
-        10, "power-cut", SAN, healed=20, cost=Cost(lost=frozenset({SAN}))), 15, A), PASS),
+        10, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))), 15, A), PASS),
     ("it stops for nothing, and then its storage host is gone", lambda: base().listen(10, A, False).fault(
-        14, "power-cut", SAN, healed=20, cost=Cost(lost=frozenset({SAN}))).listen(30, A), FAIL),
-    ("the other node is lost, and can't be fenced", lambda: mended(base().fault(10, "hang", B, cost=Cost(
+        14, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))).listen(30, A), FAIL),
+    ("the other node is lost, and can't be fenced", lambda: mended(base().fault(10, "hang", B, cost=Impact(
         lost=frozenset({B}), unfenceable=frozenset({B}))), 40, A), FAIL),
     ("in maintenance, which is no reason to touch it", lambda: mended(
         base().fault(10, "maintenance", cost=ALONE), 20, A), FAIL),
-    ("on a node in maintenance", lambda: mended(base().fault(10, "node-maintenance", A, cost=Cost(
+    ("on a node in maintenance", lambda: mended(base().fault(10, "node-maintenance", A, cost=Impact(
         unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)}))), 20, A), FAIL),
     ("a fault came in maintenance, and is answered when that is over", lambda: mended(base().fault(
         5, "maintenance", healed=80, cost=ALONE).fault(10, "session-reset", A, id=2, cost=WEB, ending={"once": True}),
@@ -175,13 +175,13 @@ def judged(log: Log, end: float = 120):
     ("its ping node is away for longer than the damping", lambda: mended(unpinged(18), 17, A), PASS),
     ("its ping node is away for a moment, which the damping is for", lambda: mended(unpinged(13), 12, A), FAIL),
     ("its disk was gone, and since it is back it goes to and fro", lambda: flapping(2, base().fault(
-        10, "target-stop", SAN, healed=14, cost=Cost(stopped=frozenset({"web"})))), FAIL),
+        10, "target-stop", SAN, healed=14, cost=Impact(stopped=frozenset({"web"})))), FAIL),
     ("its disk was back before it came there, and it leaves again", lambda: flapping(2, base().fault(
-        5, "target-stop", SAN, healed=11, cost=Cost(stopped=frozenset({"web"}), victims=frozenset({A, B})))), FAIL),
-    ("without quorum nobody may run it", lambda: mended(base(3).fault(10, "power-off-several", B, C, cost=Cost(
+        5, "target-stop", SAN, healed=11, cost=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B})))), FAIL),
+    ("without quorum nobody may run it", lambda: mended(base(3).fault(10, "power-off-several", B, C, cost=Impact(
         lost=frozenset({B, C}))), 15, A), PASS),
     ("a lossy network has cost it the quorum", lambda: alone(LOSSY, A), PASS),
-    ("Corosync was killed on the other one that was left", lambda: alone(Cost(victims=frozenset({B})), A), PASS),
+    ("Corosync was killed on the other one that was left", lambda: alone(Impact(victims=frozenset({B})), A), PASS),
     ("it misses one for whom there is no reason", lambda: alone(HARMLESS, A), FAIL),
     ("it has no quorum, though it sees enough", lambda: alone(LOSSY, A, B), FAIL),
     ("it has no quorum, and was to go on without", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
@@ -191,15 +191,15 @@ def judged(log: Log, end: float = 120):
     ("a stop that another node had begun", lambda: stopped_slowly(12, B), FAIL),
     ("the stop of another service", lambda: stopped_slowly(12, resource="app-daemon"), FAIL),
     ("the stop of a fencing device", lambda: stopped_slowly(12, resource="fence-rs-02"), FAIL),
-    ("a split that may cost either", lambda: mended(base().fault(10, "network-cut", B, cost=Cost(unheard=frozenset(
+    ("a split that may cost either", lambda: mended(base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset(
         {("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)), 12, A), PASS),
     ("a split that moved it", split, PASS),
     ("and it goes back, from the side that went on", lambda: moved(split(), 25, B, A), FAIL),
-    ("a split for which the other one was fenced before", lambda: mended(base().fault(10, "network-cut", B, cost=Cost(
+    ("a split for which the other one was fenced before", lambda: mended(base().fault(10, "network-cut", B, cost=Impact(
         unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)).off(13, B), 20, A),
      FAIL),
     ("two that had it at once meet, and it goes on on one", lambda: met(), PASS),
-    ("on the side of the majority", lambda: mended(base(3).fault(10, "network-cut", C, cost=Cost(unheard=frozenset(
+    ("on the side of the majority", lambda: mended(base(3).fault(10, "network-cut", C, cost=Impact(unheard=frozenset(
         {("heartbeat", C, A), ("heartbeat", A, C), ("heartbeat", C, B), ("heartbeat", B, C)}))), 12, A), FAIL),
     ("the agent was started anew", lambda: base().agent(20, A).mount(23, A).vip(23, A).listen(23, A), PASS),
     ("its node stopped: other promises tell whether it had to", lambda: base().off(20, A).mount(22, B).vip(22, B)
@@ -208,12 +208,12 @@ def judged(log: Log, end: float = 120):
     ("it goes back", lambda: moved(away(), 22, B, A), FAIL),
     ("after a fault on its node", lambda: moved(away().fault(21, "service-kill", B, id=2, cost=WEB), 22, B, A), PASS),
     ("after a fault of the storage host", lambda: moved(away().fault(
-        21, "hang", SAN, id=2, cost=Cost(lost=frozenset({SAN}))), 22, B, A), PASS),
+        21, "hang", SAN, id=2, cost=Impact(lost=frozenset({SAN}))), 22, B, A), PASS),
     ("after a fault of the other node", lambda: moved(away().fault(
-        21, "daemon-kill", A, id=2, cost=Cost(victims=frozenset({A}))), 22, B, A), FAIL),
+        21, "daemon-kill", A, id=2, cost=Impact(victims=frozenset({A}))), 22, B, A), FAIL),
     ("its node is fenced", lambda: away().fault(24, "hang", B, id=2, cost=LOST_B).off(25, B).mount(27, A).vip(28, A)
         .listen(29, A), PASS),
-    ("out of standby", lambda: moved(moved(base().fault(5, "standby", A, healed=20, cost=Cost(unfit=frozenset({A}))),
+    ("out of standby", lambda: moved(moved(base().fault(5, "standby", A, healed=20, cost=Impact(unfit=frozenset({A}))),
                                            6, A, B), 22, B, A), FAIL),
     ("before it was ready", lambda: moved(Log().baseline(B).power(2, A, "off", why="fault").power(3, A, "on"), 5, B, A)
         .ready(20), PASS),
@@ -243,7 +243,7 @@ def test_it_goes_back_once_where_its_domain_says_so(domain, verdict):
 
 
 @pytest.mark.parametrize(("failback", "lost", "cost", "verdict"), [
-    (True, 23, LOST_A, PASS), (True, 23, Cost(unheard=frozenset({("heartbeat", A, B)})), PASS),
+    (True, 23, LOST_A, PASS), (True, 23, Impact(unheard=frozenset({("heartbeat", A, B)})), PASS),
     (True, 23, HARMLESS, FAIL), (False, 23, LOST_A, FAIL), (True, 40, LOST_A, FAIL)])
 def test_it_may_turn_round_where_the_node_that_it_was_going_back_to_is_lost(failback, lost, cost, verdict):
     log = away(about(domain={"nodes": [A, B], "failback": failback})).fault(lost, "x", A, id=2, cost=cost)
@@ -279,7 +279,7 @@ def test_a_move_that_is_over_lets_it_go_back_where_its_domain_says_so(failback, 
 @pytest.mark.parametrize(("lost", "verdict"), [(("www1",), FAIL), (("www1", "www2"), PASS)])
 def test_a_real_server_that_is_lost_is_no_reason_to_move_while_another_one_is_left(lost, verdict):
     log = Log(load_topology("haproxy-keepalived")).baseline("lb1").ready(1)
-    log.fault(10, "power-off-several", *lost, cost=Cost(lost=frozenset(lost)))
+    log.fault(10, "power-off-several", *lost, cost=Impact(lost=frozenset(lost)))
     for node, present in (("lb1", True), ("lb1", False), ("lb2", True)):
         log.add(5 if present and node == "lb1" else 20, "guest", node, "address", ip="192.168.71.200", present=present)
     finding = judged(log)
@@ -291,7 +291,7 @@ def test_a_real_server_that_is_lost_is_no_reason_to_move_while_another_one_is_le
 def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, verdict, again):
     """Seen: FAIL, as the split had moved it once already."""
     log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
-    apart = Cost(unheard=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
+    apart = Impact(unheard=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
     log.add(10, "fault", None, "fault.begin", id=1, fault="cut-one-by-one", targets=pulled, params={},
             cost=apart.as_dict()).add(12.1, "fault", None, "fault.injected", id=1).quorum(10.2, "lb1", False)
     for number, node in enumerate(pulled):
@@ -355,7 +355,7 @@ def vrrp(log: Log, t: float, node: str, present: bool = True) -> Log:
 @pytest.mark.parametrize(("failback", "verdict"), [(False, FAIL), (True, PASS)])
 def test_a_vrrp_master_that_wakes_up_and_takes_the_address_back(failback, verdict):
     """It never released it, and so it is told by who lets go of it."""
-    log = directors(failback).fault(10, "hang", "lb1", healed=20, cost=Cost(lost=frozenset({"lb1"})))
+    log = directors(failback).fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
     log.power(20, "lb1", "resumed").add(20, "fault", None, "fault.healed", id=1)
     finding = judged(vrrp(log, 20.1, "lb2", False))
@@ -366,7 +366,7 @@ def test_a_vrrp_master_that_wakes_up_and_takes_the_address_back(failback, verdic
 
 
 def test_a_vrrp_master_that_wakes_up_and_gives_in():
-    log = directors().fault(10, "hang", "lb1", healed=20, cost=Cost(lost=frozenset({"lb1"})))
+    log = directors().fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
     finding = judged(vrrp(log.power(20, "lb1", "resumed"), 20.1, "lb1", False))
     assert finding.verdict is PASS, finding.reason
@@ -441,7 +441,7 @@ def test_who_depends_on_a_service_that_goes_back_is_interrupted_with_it(bond, fo
     there = there_in(log)
     there(0.2, "web", "node1")
     there(0.2, "app", "node2")
-    log.ready(1).fault(10, "power-off", "node1", healed=15, cost=Cost(lost=frozenset({"node1"})))
+    log.ready(1).fault(10, "power-off", "node1", healed=15, cost=Impact(lost=frozenset({"node1"})))
     log.off(10, "node1", "power_off").quorum(12, "node2", True, "node2", "node3").power(15, "node1", "on")
     there(13, "web", "node2")
     log.quorum(20, "node2", True, "node1", "node2", "node3")
@@ -455,8 +455,8 @@ def test_who_depends_on_a_service_that_goes_back_is_interrupted_with_it(bond, fo
 
 @pytest.mark.parametrize(("what", "targets", "cost", "web", "verdict"), [
     ("web was sent there", ["node2"], WEB, {}, PASS),
-    ("web was not, and another node is free", ["node1"], Cost(unfit=frozenset({"node1"})), {}, FAIL),
-    ("no other node is left for web", ["node1"], Cost(unfit_for=frozenset({("web", "node1")})),
+    ("web was not, and another node is free", ["node1"], Impact(unfit=frozenset({"node1"})), {}, FAIL),
+    ("no other node is left for web", ["node1"], Impact(unfit_for=frozenset({("web", "node1")})),
      {"domain": {"nodes": ["node1", "node2"], "restricted": True}}, PASS),
     ("web stays where it is", ["node2"], WEB, None, FAIL),
 ])
@@ -533,7 +533,7 @@ def test_who_makes_room_for_those_of_a_lost_node_is_moved_for_a_cause(placement,
 def test_a_node_that_its_fencing_device_shuts_down_stops_its_service_though_the_other_one_was_fenced(asked, done, mode,
                                                                                                      verdict):
     """Seen: both had shot, and the gentle one's node stopped its service 2 s after the other one was off."""
-    log = base().fault(10, "network-cut", B, cost=Cost(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+    log = base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
     log.parted(11, (A,), (B,)).off(13, B).add(asked, "bmc", A, "bmc.request", action="off")
     log.add(done, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
     assert judged(mended(log, 20, A)).verdict is verdict

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import judge
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log
 
@@ -16,16 +16,16 @@ def told_to_stop(undone: bool = True, **more: object) -> Log:
     """At 20 s the software of ``rs-01`` is told to stop; it is waited for until 110 s."""
     log = Log().baseline().ready(1).good(0.1, 125, A, every=0.2).ticks(0, 125, A, B)
     log.add(20, "fault", None, "fault.begin", id=1, fault="software-stop", targets=[A], params={},
-            cost=Cost(left=frozenset({A})).as_dict(), **more).add(20.1, "fault", None, "fault.injected", id=1)
+            cost=Impact(left=frozenset({A})).as_dict(), **more).add(20.1, "fault", None, "fault.injected", id=1)
     return log.add(110, "fault", None, "fault.unconfirmed", id=1, reason=WAITED, **({"undone": True} if undone else {}))
 
 
 @pytest.mark.parametrize(("what", "log", "verdict"), [
     ("it goes on", lambda: told_to_stop(), Verdict.FAIL),
     ("nobody knows whether it did", lambda: told_to_stop(undone=False), Verdict.INVALID),
-    ("another fault may have kept it", lambda: told_to_stop().fault(30, "disk-delay", id=2, cost=Cost(slower_s=30)),
+    ("another fault may have kept it", lambda: told_to_stop().fault(30, "disk-delay", id=2, cost=Impact(slower_s=30)),
      Verdict.INVALID),
-    ("one that costs nothing did not", lambda: told_to_stop().fault(15, "clock-step", A, id=2, cost=Cost()),
+    ("one that costs nothing did not", lambda: told_to_stop().fault(15, "clock-step", A, id=2, cost=Impact()),
      Verdict.FAIL),
     ("the host ran nothing", lambda: told_to_stop().add(100, "host", None, "host.waited", over=70, seconds={A: 60}),
      Verdict.UNKNOWN),

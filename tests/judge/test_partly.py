@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log
 
@@ -12,11 +12,11 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
 
 
 @pytest.mark.parametrize(("what", "until", "share", "cost", "verdict"), [
-    ("a real server is dead, and clients are sent to it on and on", 40, 8, Cost(lost=frozenset({"real"})), FAIL),
-    ("it is found out in time", 13, 2, Cost(lost=frozenset({"real"})), PASS),
-    ("one in a hundred fails", 40, 100, Cost(lost=frozenset({"real"})), PASS),
-    ("things are slower", 40, 8, Cost(slower_s=0.3), PASS),
-    ("something is wrong with who has it", 40, 8, Cost(victims=frozenset({A})), PASS),
+    ("a real server is dead, and clients are sent to it on and on", 40, 8, Impact(lost=frozenset({"real"})), FAIL),
+    ("it is found out in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
+    ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
+    ("things are slower", 40, 8, Impact(slower_s=0.3), PASS),
+    ("something is wrong with who has it", 40, 8, Impact(victims=frozenset({A})), PASS),
 ])
 def test_a_part_that_fails_all_the_time_is_no_hiccup(what, until, share, cost, verdict):
     log = Log().baseline().ready(1).fault(5, "a fault", B, cost=cost)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, topology
@@ -35,7 +35,7 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
     log = Two(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, every=0.1)
     if data is not None:
         log.data(data, B)
-    log.fault(10, "power-cut", A, cost=Cost(lost=frozenset({A}))).off(10, A, "power_off").quorum(11, B, True, B)
+    log.fault(10, "power-cut", A, cost=Impact(lost=frozenset({A}))).off(10, A, "power_off").quorum(11, B, True, B)
     log.mount(12, B).vip(12.2, B).listen(12.8, B).bad(10, 13, took=0.5, every=0.1).good(13, 40, B, every=0.1)
     return log.other(again, B) if again is not None else log
 
@@ -53,6 +53,6 @@ def test_what_no_client_asks_is_to_be_there_too(log, end, verdict):
 def test_what_is_lost_as_the_cluster_is_found_ready_is_lost():
     """In virtual time the first fault has the same stamp; the service had started half a second before."""
     log = Log(topology(budget=30)).baseline(B).listen(0.02, B, False).listen(0.7, B).ready(1).fault(
-        1, "power-cut", B, cost=Cost(lost=frozenset({B}))).off(1, B, "power_off").quorum(2, A, True, A)
+        1, "power-cut", B, cost=Impact(lost=frozenset({B}))).off(1, B, "power_off").quorum(2, A, True, A)
     log.power(3, B, "on").agent(5, B).quorum(8, B, True, A, B).mount(9, B).vip(9, B).listen(9, B)
     assert log.end(40).finding("standby takes over").verdict is FAIL

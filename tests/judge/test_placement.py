@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.demand import obstacle
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, topology
@@ -86,10 +86,10 @@ def test_apart(what, build, verdict):
 
 
 def test_who_must_be_apart_from_another_makes_room_on_the_last_node():
-    about, lost = apart().topology, Cost(lost=frozenset({A}))
-    assert obstacle(about, "app", Cost()) is None
+    about, lost = apart().topology, Impact(lost=frozenset({A}))
+    assert obstacle(about, "app", Impact()) is None
     assert obstacle(about, "app", lost) == f"{B} alone is left, and is for web, which it must be apart from"
-    assert obstacle(about, "app", lost | Cost(stopped=frozenset({"web"}))) is None, "nobody else wants it"
+    assert obstacle(about, "app", lost | Impact(stopped=frozenset({"web"}))) is None, "nobody else wants it"
     assert obstacle(about, "web", lost) is None
 
 
@@ -117,7 +117,7 @@ def test_what_was_broken_is_named():
 def test_nothing_runs_outside_of_a_domain_that_is_restricted(restricted, to, verdict):
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}
-    one = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Cost(unfit=frozenset({B})))
+    one = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
     one.off(10, A).mount(12, to).vip(13, to).listen(14, to)
     finding = one.end(60).finding("placement")
     assert finding.verdict is verdict, finding.reason
@@ -128,7 +128,7 @@ def taken_over(node: str, about: dict | None = None, before=lambda log: log) -> 
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= about or {}
     made = before(Log(parse_topology(raw, "a test")).baseline().ready(1))
-    made.fault(60, "power-cut", A, cost=Cost(lost=frozenset({A}))).off(60, A, "power_off")
+    made.fault(60, "power-cut", A, cost=Impact(lost=frozenset({A}))).off(60, A, "power_off")
     made.quorum(62, B, True, B, C).quorum(62, C, True, B, C)
     return made.mount(64, node).vip(65, node).listen(66, node).end(90)
 
@@ -146,20 +146,20 @@ def rebooted(made: Log, at: float) -> Log:
      PASS),
     ("one outside of its domain", lambda: taken_over(C, {"domain": {"nodes": [A, B], "ordered": False}}), FAIL),
     ("the next one is in standby", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "standby", B, id=2, cost=Cost(unfit=frozenset({B})))), PASS),
+        20, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))), PASS),
     ("the next one was, and is not any more", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "standby", B, id=2, healed=25, cost=Cost(unfit=frozenset({B})))), FAIL),
+        20, "standby", B, id=2, healed=25, cost=Impact(unfit=frozenset({B})))), FAIL),
     ("it could not be started on the next one", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "agent-fails", B, id=2, healed=25, cost=Cost(unfit_for=frozenset({("web", B)})))), PASS),
+        20, "agent-fails", B, id=2, healed=25, cost=Impact(unfit_for=frozenset({("web", B)})))), PASS),
     ("the next one tried", lambda: taken_over(C, before=lambda log: log.vip(62.5, B).vip(63, B, False)), PASS),
     ("the next one has only just joined", lambda: taken_over(C, before=lambda log: rebooted(log, 50)), PASS),
     ("the next one was let in again a moment ago", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "network-cut", B, id=2, healed=58, cost=Cost(unfit=frozenset({B})))), PASS),
+        20, "network-cut", B, id=2, healed=58, cost=Impact(unfit=frozenset({B})))), PASS),
     ("the next one joined long ago", lambda: taken_over(C, before=lambda log: rebooted(log, 10)), FAIL),
     ("the next one is not heard by the other", lambda: taken_over(C, before=lambda log: log.quorum(63, C, True, C)),
      PASS),
     ("an administrator has sent it there", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "ban", B, id=2, cost=Cost(disturbed=frozenset({"web"})))), PASS)])
+        20, "ban", B, id=2, cost=Impact(disturbed=frozenset({"web"})))), PASS)])
 def test_a_service_comes_to_the_node_that_its_domain_prefers(what, build, verdict):
     finding = build().finding("placement")
     assert finding.verdict is verdict, finding.reason

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 from fenceline.judge import judge
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, farm, green
 from tests.judge.planted import HARMLESS, PLANTS, Scene
@@ -47,11 +47,11 @@ def both() -> Log:
 def hung() -> Log:
     """A node hangs and is fenced; later an administrator sends the service back."""
     log = Log().baseline().watched(0.05).ready(2).good(0.1, 5, A).routed(0.1, 4.9, A).ticks(0.1, 5, A)
-    log.fault(5, "hang", A, cost=Cost(lost=frozenset({A})), ending={"gone_with": [A]}).power(5, A, "paused")
+    log.fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]}).power(5, A, "paused")
     log.quorum(6.2, B, True, B).bmc(7, A, "off").off(7.1, A).mount(7.5, B).vip(7.7, B).arp(7.72, B, "gratuitous")
     log.sent(7.72, B).listen(8, B).bad(5.02, 8, took=0.5, every=0.1).good(8.1, 20, B).routed(8.2, 20, B)
     log.power(10, A, "on").agent(12, A).quorum(12.5, A, True, A, B).quorum(12.5, B, True, A, B).ticks(12, 30, A)
-    log.fault(20, "move", B, id=2, healed=25, cost=Cost(disturbed=frozenset({"web"})))
+    log.fault(20, "move", B, id=2, healed=25, cost=Impact(disturbed=frozenset({"web"})))
     log.listen(20.2, B, False).vip(20.3, B, False).mount(20.5, B, False).mount(20.8, A).vip(21, A).listen(21.3, A)
     log.arp(21.02, A, "gratuitous").sent(21.02, A).ticks(0.1, 30, B).good(21.4, 30, A).routed(21.5, 30, A)
     log.add(26, "scenario", None, "healing", faults=[]).write(4, A).write(4.9, A).write(10, B)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, ns, topology
@@ -92,8 +92,8 @@ def test_no_service_without_quorum(what, build, verdict):
 
 
 @pytest.mark.parametrize(("cost", "healed", "verdict"), [
-    (Cost(unmanaged=frozenset({"web"})), None, PASS), (Cost(unmanaged_on=frozenset({("web", A)})), None, PASS),
-    (Cost(unmanaged_on=frozenset({("web", B)})), None, FAIL), (Cost(unmanaged=frozenset({"web"})), 30, FAIL)])
+    (Impact(unmanaged=frozenset({"web"})), None, PASS), (Impact(unmanaged_on=frozenset({("web", A)})), None, PASS),
+    (Impact(unmanaged_on=frozenset({("web", B)})), None, FAIL), (Impact(unmanaged=frozenset({"web"})), 30, FAIL)])
 def test_who_is_told_to_leave_it_alone_does_not_stop_it_without_quorum(cost, healed, verdict):
     """The cluster software is updated under services that run on."""
     log = base().fault(5, "maintenance", healed=healed, cost=cost).quorum(10, A, False).end(60)
@@ -176,14 +176,14 @@ def test_while_it_forms_a_cluster_may_place_its_services():
 
 @pytest.mark.parametrize(("at", "verdict"), [(12, PASS), (100, FAIL)])
 def test_a_wrong_number_of_votes_excuses_until_it_is_set_right(at, verdict):
-    log = base().fault(5, "expected-votes", healed=20, cost=Cost(votes=1)).quorum(at, B, True, B).vip(at + 1, B)
+    log = base().fault(5, "expected-votes", healed=20, cost=Impact(votes=1)).quorum(at, B, True, B).vip(at + 1, B)
     finding = log.quorum(at + 3, B, True, A, B, C).end(200).finding(QUORUM)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_who_swallows_a_pill_after_the_first_fault_that_was_written_before_it_was_fenced_for_nothing():
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
-    log = Log(two).baseline().ready(1).write(9, A, lun="pill").fault(9.5, "clock-step", B, cost=Cost())
+    log = Log(two).baseline().ready(1).write(9, A, lun="pill").fault(9.5, "clock-step", B, cost=Impact())
     finding = log.off(10, B, "sysrq").end(60).finding(HEALTHY)
     assert finding.verdict is FAIL, finding.reason
 

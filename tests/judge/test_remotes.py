@@ -7,7 +7,7 @@ from fenceline.judge import build_history
 from fenceline.judge.faultlog import fault_records
 from fenceline.judge.impairment import impairments
 from fenceline.judge.settling import open_matters
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
@@ -112,7 +112,7 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
     ("nobody does, and one was off by then", lambda: parted(None).off(9, SECOND, "power_off"), Verdict.PASS),
     ("the one with the connection lost its power", lambda: parted(FIRST).off(11, FIRST, "power_off"), Verdict.PASS),
     ("the other one has quorum", lambda: parted(FIRST).quorum(11, SECOND, True, FIRST, SECOND), Verdict.PASS),
-    ("nobody reaches it", lambda: parted(FIRST).fault(9, "network-cut", REMOTE, cost=Cost(unfit=frozenset({REMOTE}))),
+    ("nobody reaches it", lambda: parted(FIRST).fault(9, "network-cut", REMOTE, cost=Impact(unfit=frozenset({REMOTE}))),
      Verdict.PASS),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verdict):
@@ -120,10 +120,10 @@ def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verd
     assert finding.verdict is verdict, finding.reason
 
 
-def lost(cost: Cost | None = None, **fault) -> Log:
+def lost(cost: Impact | None = None, **fault) -> Log:
     """The remote node, which has the service, hangs at 10 s."""
     log = serving(told(Log(load_topology("web-remote")).baseline(REMOTE).ready(1), 5, FIRST), 0.2)
-    return log.fault(10, "hang", REMOTE, cost=Cost(lost=frozenset({REMOTE})) if cost is None else cost, **fault)
+    return log.fault(10, "hang", REMOTE, cost=Impact(lost=frozenset({REMOTE})) if cost is None else cost, **fault)
 
 
 def fenced_before() -> Log:
@@ -148,12 +148,12 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").costs(load_to
     ("and had the service again", lambda: serving(fenced_before(), 9.5), Verdict.FAIL),
     ("it goes on before it has to be", lambda: lost(healed=100), Verdict.PASS),
     ("it goes on after that", lambda: lost(healed=300), Verdict.FAIL),
-    ("the cluster is to leave it alone", lambda: lost().fault(9, "maintenance", id=2, cost=Cost(
+    ("the cluster is to leave it alone", lambda: lost().fault(9, "maintenance", id=2, cost=Impact(
         unmanaged=frozenset({"web"}))), Verdict.PASS),
-    ("it was switched off in order", lambda: lost(Cost(left=frozenset({REMOTE}))), Verdict.PASS),
+    ("it was switched off in order", lambda: lost(Impact(left=frozenset({REMOTE}))), Verdict.PASS),
     ("it had been fenced for another fault, and is lost again", lambda: lost(ending={"gone_with": [REMOTE]}).bmc(
         15, REMOTE).off(15.1, REMOTE).power(16, REMOTE, "on").add(20, "guest", REMOTE, "agent.start").fault(
-        60, "hang", REMOTE, id=2, cost=Cost(lost=frozenset({REMOTE}))), Verdict.FAIL),
+        60, "hang", REMOTE, id=2, cost=Impact(lost=frozenset({REMOTE}))), Verdict.FAIL),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     """Nobody misses it in a membership: it is in none."""

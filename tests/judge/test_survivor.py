@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, topology
 from tests.judge.test_fencings import deaf, shot
@@ -28,7 +28,7 @@ def cut(log: Log) -> Log:
     ("the idle one is fenced", lambda: shot(cut(base()), 13, B), PASS),
     ("the one that serves is fenced", lambda: shot(cut(base()), 13, A), FAIL),
     ("it is fenced, where nothing is promised", lambda: shot(cut(base(survivor="any")), 13, A), PASS),
-    ("it is fenced for something else", lambda: shot(base().fault(10, "hang", A, cost=Cost(lost=frozenset({A}))),
+    ("it is fenced for something else", lambda: shot(base().fault(10, "hang", A, cost=Impact(lost=frozenset({A}))),
                                                      13, A), PASS),
     ("the service stops there, for want of quorum", lambda: cut(base(policy="qdevice")).listen(12, A, False).vip(
         12, A, False).mount(12, A, False), FAIL),

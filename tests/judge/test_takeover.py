@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, green, topology
@@ -12,7 +12,7 @@ from tests.judge.test_moves import about, directors, vrrp
 
 TAKES_OVER = "standby takes over"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
-LOST_A = Cost(lost=frozenset({A}))
+LOST_A = Impact(lost=frozenset({A}))
 
 
 def base(nodes: int = 2, **more) -> Log:
@@ -47,19 +47,19 @@ def judged(log: Log):
     ("it never came back", lambda: off(base()), PASS),
     ("the standby was off", lambda: on(off(base().off(5, B, "power_off")), A), PASS),
     ("the standby was lost, too", lambda: on(off(base().fault(
-        5, "hang", B, id=2, cost=Cost(lost=frozenset({B})))), A), PASS),
+        5, "hang", B, id=2, cost=Impact(lost=frozenset({B})))), A), PASS),
     ("the standby was unfit for some of the time", lambda: on(off(base().fault(
-        5, "standby", B, id=2, healed=12, cost=Cost(unfit=frozenset({B})))), A), PASS),
+        5, "standby", B, id=2, healed=12, cost=Impact(unfit=frozenset({B})))), A), PASS),
     ("the standby was unfit before", lambda: on(off(base().fault(
-        5, "standby", B, id=2, healed=8, cost=Cost(unfit=frozenset({B})))), A), FAIL),
+        5, "standby", B, id=2, healed=8, cost=Impact(unfit=frozenset({B})))), A), FAIL),
     ("the standby was paused", lambda: on(off(base().power(9, B, "paused").power(11, B, "resumed")), A), PASS),
     ("the standby had no quorum", lambda: on(off(base().quorum(10.5, B, False, B)), A), PASS),
     ("the standby noticed nothing", lambda: on(off(base(), noticed=False), A), PASS),
     ("a third one was fit", lambda: on(off(base(3).off(5, B, "power_off").quorum(11, C, True, C)), A), PASS),
-    ("of three, one was fit", lambda: on(off(base(3).fault(5, "standby", C, id=2, cost=Cost(unfit=frozenset({C})))), A),
+    ("of three, one was fit", lambda: on(off(base(3).fault(5, "standby", C, id=2, cost=Impact(unfit=frozenset({C})))), A),
      FAIL),
     ("its node can't be fenced", lambda: on(off(base().fault(
-        5, "fence-refuse", A, id=2, cost=Cost(unfenceable=frozenset({A})))), A), PASS),
+        5, "fence-refuse", A, id=2, cost=Impact(unfenceable=frozenset({A})))), A), PASS),
     ("its node paused for a moment", lambda: base().fault(10, "hang", A, healed=15, cost=LOST_A).power(
         10, A, "paused").quorum(11, B, True, B).power(15, A, "resumed").quorum(16, B, True, A, B), PASS),
     ("its node paused for long", lambda: base().fault(10, "hang", A, healed=45, cost=LOST_A).power(
@@ -80,7 +80,7 @@ def test_with_sbd_nobody_takes_over_before_the_pill_is_taken_for_swallowed(msgwa
 
 def out(log: Log, healed: float = 40, **cost) -> Log:
     """rs-01 is out of service from 10 s on, and stops what it has."""
-    log.fault(10, "standby", A, healed=healed, cost=Cost(**cost or {"unfit": frozenset({A})}))
+    log.fault(10, "standby", A, healed=healed, cost=Impact(**cost or {"unfit": frozenset({A})}))
     return log.listen(11, A, False).vip(11, A, False).mount(11, A, False)
 
 
@@ -91,13 +91,13 @@ def out(log: Log, healed: float = 40, **cost) -> Log:
     ("that one was out for a moment", lambda: on(out(base(), healed=15), A, 17), PASS),
     ("it never came back", lambda: out(base()), PASS),
     ("it was mended slowly, by a cluster that does not know of it", lambda: base().fault(
-        10, "network-cut", A, healed=40, cost=Cost(unfit=frozenset({A}))).listen(11, A, False).listen(42, A), PASS),
+        10, "network-cut", A, healed=40, cost=Impact(unfit=frozenset({A}))).listen(11, A, False).listen(42, A), PASS),
     ("the cluster was to leave it alone", lambda: on(out(
         base(), unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)})), A, 42), PASS),
     ("the standby was out, too", lambda: on(out(base().fault(
-        5, "standby", B, id=2, cost=Cost(unfit=frozenset({B})))), A, 42), PASS),
+        5, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))), A, 42), PASS),
     ("it had failed on the standby", lambda: on(out(base().fault(
-        2, "agent-fails", B, id=2, healed=8, cost=Cost(unfit_for=frozenset({("web", B)})))), A, 42), PASS),
+        2, "agent-fails", B, id=2, healed=8, cost=Impact(unfit_for=frozenset({("web", B)})))), A, 42), PASS),
 ])
 def test_a_service_does_not_wait_for_a_node_that_is_out_of_service(what, build, verdict):
     finding = judged(build())
@@ -119,7 +119,7 @@ def test_who_could_have_taken_over_is_named():
 
 
 def test_a_backup_director_knows_no_members():
-    log = directors().fault(10, "power-cut", "lb1", healed=11, cost=Cost(lost=frozenset({"lb1"})))
+    log = directors().fault(10, "power-cut", "lb1", healed=11, cost=Impact(lost=frozenset({"lb1"})))
     log.off(10, "lb1", "power_off").power(11, "lb1", "on").add(13, "guest", "lb1", "agent.start", 0.02)
     assert judged(vrrp(log, 14, "lb1")).verdict is FAIL
 

@@ -11,17 +11,17 @@ from fenceline.faults.software import ComponentStop
 from fenceline.judge.history import build_history
 from fenceline.judge.settling import open_matters
 from fenceline.judge.unfenced import unfenced
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, ns, topology
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 NAME = "lost member is fenced"
-LOST = Cost(lost=frozenset({C}))
+LOST = Impact(lost=frozenset({C}))
 
 
-def without_standby(cost: Cost = LOST, fencing: str = "ipmi", **fault) -> Log:
+def without_standby(cost: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
     """Of three members, the last one, which runs nothing, hangs at 5 s; the others miss it a second later."""
     log = Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, cost=cost, **fault)
     return log.quorum(6, A, True, A, B).quorum(6, B, True, A, B)
@@ -43,7 +43,7 @@ def test_a_standby_that_nobody_fences():
     ("its device refused to cycle the power of who is off", lambda log: log.off(5.1, C, "power_off").bmc(
         8, C, "status").bmc(8.2, C, "cycle", ok=False).bmc(9, C, "status"), FAIL),
     ("another one said that it is off", lambda log: log.off(5.1, C, "power_off").fault(
-        20, "manual-fencing", id=2, cost=Cost(said_off=frozenset({C}))), PASS),
+        20, "manual-fencing", id=2, cost=Impact(said_off=frozenset({C}))), PASS),
     ("its power is gone, and nobody asked", lambda log: log.off(5.1, C, "power_off"), FAIL),
     ("it was back before anybody had to", lambda log: log.quorum(20, A, True, A, B, C).quorum(20, B, True, A, B, C),
      PASS),
@@ -57,10 +57,10 @@ def test_what_counts_as_fenced(what, build, verdict):
 
 
 @pytest.mark.parametrize(("cost", "verdict"), [
-    (Cost(unfenceable=frozenset({C})), PASS), (Cost(disarmed=frozenset({A, B})), PASS),
-    (Cost(disarmed=frozenset({A})), FAIL), (Cost(unfenceable=frozenset({B})), FAIL),
-    (Cost(unmanaged=frozenset({"web"})), PASS),
-    (Cost(left=frozenset({C})), PASS), (Cost(slower_s=50), PASS), (Cost(slower_s=5), FAIL)])
+    (Impact(unfenceable=frozenset({C})), PASS), (Impact(disarmed=frozenset({A, B})), PASS),
+    (Impact(disarmed=frozenset({A})), FAIL), (Impact(unfenceable=frozenset({B})), FAIL),
+    (Impact(unmanaged=frozenset({"web"})), PASS),
+    (Impact(left=frozenset({C})), PASS), (Impact(slower_s=50), PASS), (Impact(slower_s=5), FAIL)])
 def test_what_else_is_in_force_may_keep_it_from_being_fenced(cost, verdict):
     log = without_standby().fault(5.5, "something-else", id=2, cost=cost).end(100)
     assert log.finding(NAME).verdict is verdict
@@ -68,16 +68,16 @@ def test_what_else_is_in_force_may_keep_it_from_being_fenced(cost, verdict):
 
 def test_what_put_it_off_is_over():
     """The time runs from when the cluster is to see to its members again."""
-    log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Cost(unmanaged=frozenset({"web"})))
+    log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
     assert "from 20.000 s on, when nothing was in the way any more" in log.end(100).finding(NAME).reason
-    log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Cost(unmanaged=frozenset({"web"})))
+    log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
     assert log.bmc(80, C).off(80.1, C).end(200).finding(NAME).verdict is PASS
 
 
 @pytest.mark.parametrize(("mended", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
 def test_a_device_that_is_mended_is_asked_again_unless_the_cluster_has_given_up(mended, refusals, verdict):
     """Pacemaker tries ten times, and then once in a quarter of an hour."""
-    log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, cost=Cost(unfenceable=frozenset({C})))
+    log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, cost=Impact(unfenceable=frozenset({C})))
     for t in range(refusals):
         log.bmc(7 + t, C, ok=False)
     assert log.end(300).finding(NAME).verdict is verdict
@@ -99,17 +99,17 @@ def test_who_had_stopped_its_resource_manager_in_order_is_not_fenced():
 def test_who_gets_quorum_only_later_has_to_do_it_then():
     """Two of three lose their power, and one comes back; a quorum device votes a moment after the loss."""
     gone = frozenset({B, C})
-    log = Log(topology(3)).baseline().ready(1).fault(5, "power-off", B, C, cost=Cost(lost=gone))
+    log = Log(topology(3)).baseline().ready(1).fault(5, "power-off", B, C, cost=Impact(lost=gone))
     log.off(5.1, B, "power_off").off(5.1, C, "power_off").quorum(6, A, False, A).power(20, B, "on").agent(30, B)
     log.quorum(32, A, True, A, B).quorum(32, B, True, A, B)
     assert log.end(90).finding(NAME).verdict is PASS
     assert log.end(150).finding(NAME).verdict is FAIL
-    log = Log(topology(2, policy="qdevice")).baseline().ready(1).fault(5, "hang", B, cost=Cost(lost=frozenset({B})))
+    log = Log(topology(2, policy="qdevice")).baseline().ready(1).fault(5, "hang", B, cost=Impact(lost=frozenset({B})))
     assert log.quorum(6, A, False, A).quorum(7, A, True, A).end(100).finding(NAME).verdict is FAIL
 
 
 def test_who_is_off_has_to_fence_nobody():
-    log = without_standby().fault(8, "power-off", A, B, id=2, cost=Cost(lost=frozenset({A, B})))
+    log = without_standby().fault(8, "power-off", A, B, id=2, cost=Impact(lost=frozenset({A, B})))
     for node in (A, B):
         log.off(8, node, "power_off").power(9, node, "on").agent(20, node)  # and its cluster software stays silent
     assert log.end(200).finding(NAME).verdict is PASS
@@ -120,7 +120,7 @@ def of_five(**cost) -> Log:
     raw, names = topology(4).model_dump(mode="json", exclude_unset=True), [A, B, C, "rs-04", "rs-05"]
     raw["nodes"]["rs-05"], raw["services"]["web"]["domain"]["nodes"] = {}, names
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
-    log.fault(5, "power-off", *names[3:], cost=Cost(lost=frozenset(names[3:]), **cost))
+    log.fault(5, "power-off", *names[3:], cost=Impact(lost=frozenset(names[3:]), **cost))
     for node in names[:3]:
         log.quorum(6, node, True, A, B, C)
     return log
@@ -149,7 +149,7 @@ def test_with_sbd_the_pill_is_what_is_seen_of_a_fencing():
 
 
 def test_a_cable_that_comes_and_goes_for_hours_is_judged_in_no_time():
-    log = Log(topology(3)).baseline().ready(1).fault(5, "flap", C, cost=Cost(victims=frozenset({C}), restless=True))
+    log = Log(topology(3)).baseline().ready(1).fault(5, "flap", C, cost=Impact(victims=frozenset({C}), restless=True))
     for second in range(6, 6006, 2):
         log.parted(second, (A, B)).parted(second + 1, (A, B, C))
     history = build_history(log.end(6100).events, log.topology)
@@ -159,7 +159,7 @@ def test_a_cable_that_comes_and_goes_for_hours_is_judged_in_no_time():
 
 
 def test_who_says_good_bye_is_not_fenced():
-    assert without_standby(Cost(left=frozenset({C}))).end(100).finding(NAME).verdict is PASS
+    assert without_standby(Impact(left=frozenset({C}))).end(100).finding(NAME).verdict is PASS
 
 
 def test_a_log_that_begins_with_machines_that_run_tells_of_no_start():
@@ -205,7 +205,7 @@ def test_heartbeat_fences_whom_it_loses_with_its_services(lost, shot, verdict):
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {"kind": "heartbeat"}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
-    log.fault(5, "hang", lost, cost=Cost(lost=frozenset({lost})))
+    log.fault(5, "hang", lost, cost=Impact(lost=frozenset({lost})))
     left = B if lost == A else A
     log.quorum(9, left, True, left)
     if shot:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import VIP, A, B, Log, green, topology
 
@@ -96,7 +96,7 @@ def test_a_write_long_after_the_mount_was_gone():
 def test_a_late_disk_is_unmounted_late():
     """Seen with a disk that was 1 s late: the last writes came 8 s after the mount was gone, and it was a FAIL."""
     def unmounted(late_s: float) -> Log:
-        log = Log().baseline().ready(1).ticks(0.1, 30, A, B).fault(3, "disk-delay", cost=Cost(slower_s=late_s))
+        log = Log().baseline().ready(1).ticks(0.1, 30, A, B).fault(3, "disk-delay", cost=Impact(slower_s=late_s))
         return log.mount(5, A, False).write(13, A)
     fine(unmounted(100).end(30))
     red(unmounted(2).end(30), "without having it mounted")
@@ -168,7 +168,7 @@ def fenced_from_the_disk() -> Log:
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B).write(5, A)
     keyed(0.1, log, A, True)
     keyed(0.1, log, B, True)
-    log.fault(5.5, "network-cut", A, cost=Cost(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+    log.fault(5.5, "network-cut", A, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
     return keyed(7, log.parted(6.5, (A,), (B,)), A, False, preempted=True).mount(9, B).write(9.1, B)
 
 
@@ -221,6 +221,6 @@ def test_a_level_of_two_devices_is_one_fencing():
 def test_a_key_that_is_taken_without_a_reason_is_a_fencing_without_one():
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B)
     keyed(0.1, log, A, True)
-    log.fault(3, "cpu-overload", B, cost=Cost())
+    log.fault(3, "cpu-overload", B, cost=Impact())
     keyed(7, log, A, False, preempted=True).end(25)
     assert log.finding("fenced only for cause").verdict is Verdict.FAIL

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.model.event import Event, is_fencing
-from fenceline.model.verdict import Finding, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from tests.clocks import now_ns
 
 
@@ -28,8 +28,8 @@ def test_the_clock_does_not_go_back():
 
 
 def test_the_reason_is_the_finding_that_decided():
-    findings = (Finding("steps", Verdict.PASS, "fine"), Finding("evidence", Verdict.UNKNOWN, "dark"),
-                Finding("single mount", Verdict.FAIL, "two mounts"))
+    findings = (CheckResult("steps", Verdict.PASS, "fine"), CheckResult("evidence", Verdict.UNKNOWN, "dark"),
+                CheckResult("single mount", Verdict.FAIL, "two mounts"))
     assert Judgement(Verdict.FAIL, findings).reason == "single mount: two mounts"
     assert Judgement(Verdict.UNKNOWN, findings).reason == "evidence: dark"
     assert Judgement(Verdict.PASS, findings[:1]).reason == "every promise was kept"

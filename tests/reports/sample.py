@@ -8,7 +8,7 @@ from typing import Any
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Judgement, Outage, Phase, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase, Verdict
 
 SECOND = 1_000_000_000
 ZERO_NS = 5_000 * SECOND  # CLOCK_MONOTONIC never starts at 0 in a real run
@@ -99,17 +99,17 @@ def web_outage() -> Outage:
 def passed() -> Judgement:
     """The judgement of the sample as it should be."""
     return Judgement(Verdict.PASS, (
-        Finding("precondition", Verdict.PASS, "\"web\" was answering before the first fault, at 26.0 s"),
-        Finding("single mount", Verdict.PASS, "/srv/www was on one node at a time"),
-        Finding("single VIP owner", Verdict.PASS, f"{VIP} never had two owners"),
-        Finding("fence before takeover", Verdict.PASS, "rs-01 was off at 45.60 s, rs-02 mounted at 50.20 s"),
-        Finding("liveness of web", Verdict.PASS, "back after 19.20 s, 30 s are allowed"),
+        CheckResult("precondition", Verdict.PASS, "\"web\" was answering before the first fault, at 26.0 s"),
+        CheckResult("single mount", Verdict.PASS, "/srv/www was on one node at a time"),
+        CheckResult("single VIP owner", Verdict.PASS, f"{VIP} never had two owners"),
+        CheckResult("fence before takeover", Verdict.PASS, "rs-01 was off at 45.60 s, rs-02 mounted at 50.20 s"),
+        CheckResult("liveness of web", Verdict.PASS, "back after 19.20 s, 30 s are allowed"),
     ), (web_outage(),))
 
 
 def failed() -> Judgement:
     """The same with a promise broken at 50.2 s."""
     good = passed()
-    bad = Finding("single mount", Verdict.FAIL, "/srv/www was mounted on rs-01 and rs-02 from 50.20 s to 51.00 s",
+    bad = CheckResult("single mount", Verdict.FAIL, "/srv/www was mounted on rs-01 and rs-02 from 50.20 s to 51.00 s",
                   at(50.2))
     return Judgement(Verdict.FAIL, (good.findings[0], bad, *good.findings[2:]), good.outages)

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from fenceline.model.verdict import Finding, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.report.allure_bridge import attach_run, severity_of
 
 
@@ -223,7 +223,7 @@ def test_a_problem_of_the_bridge_fails_no_test_and_is_shown_at_the_end(run, monk
 
 
 def test_attach_run_outside_of_any_test_is_harmless(tmp_path):
-    attach_run(tmp_path, Judgement(Verdict.FAIL, (Finding("x", Verdict.FAIL, "y"),)))
+    attach_run(tmp_path, Judgement(Verdict.FAIL, (CheckResult("x", Verdict.FAIL, "y"),)))
 
 
 @pytest.mark.parametrize(("tags", "severity"), [

@@ -10,7 +10,7 @@ import pytest
 from fenceline.judge import judgement_to_json
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology
-from fenceline.model.verdict import Finding, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.report import attachments
 from tests.reports import sample
 from tests.reports.conftest import Report
@@ -86,7 +86,7 @@ def seen(monkeypatch):
 
 
 def failed() -> Judgement:
-    return Judgement(Verdict.FAIL, (Finding("single mount", Verdict.FAIL, "two nodes"),))
+    return Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "two nodes"),))
 
 
 def test_of_a_huge_console_only_the_end_is_attached(tmp_path, seen):

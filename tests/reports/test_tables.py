@@ -8,7 +8,7 @@ from html.parser import HTMLParser
 
 import pytest
 
-from fenceline.model.verdict import Finding, Judgement, Outage, Phase, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase, Verdict
 from fenceline.report.pages import findings_html, phases_html
 from fenceline.report.tables import (
     closing_text,
@@ -115,7 +115,7 @@ def test_a_run_without_checks_says_so():
 
 
 def test_hostile_text_neither_becomes_markup_nor_moves_the_cursor():
-    finding = Finding(NASTY, Verdict.FAIL, NASTY)
+    finding = CheckResult(NASTY, Verdict.FAIL, NASTY)
     bad = Outage(NASTY, 0, 1, 1.0, 0.1, (Phase(NASTY, 1.0, 0.1),), NASTY, NASTY)
     judgement = Judgement(Verdict.FAIL, (finding,), (bad,))
     for html in (findings_html(judgement), phases_html(judgement)):
@@ -125,7 +125,7 @@ def test_hostile_text_neither_becomes_markup_nor_moves_the_cursor():
 
 
 def test_long_reasons_are_wrapped_below_each_other():
-    lines = findings_table_text(Judgement(Verdict.FAIL, (Finding("c", Verdict.FAIL, "word " * 100),))).splitlines()
+    lines = findings_table_text(Judgement(Verdict.FAIL, (CheckResult("c", Verdict.FAIL, "word " * 100),))).splitlines()
     assert all(len(line) <= 110 for line in lines[1:]) and len(lines) > 4
 
 
@@ -141,7 +141,7 @@ def test_a_line_an_outage_names_the_phases_that_took_time_and_counts_what_it_lea
 
 def test_a_pass_says_which_promises_were_to_break():
     from fenceline.model.verdict import BROKEN_AS_EXPECTED
-    findings = (Finding("single mount", Verdict.PASS, f"{BROKEN_AS_EXPECTED}: both"),)
+    findings = (CheckResult("single mount", Verdict.PASS, f"{BROKEN_AS_EXPECTED}: both"),)
     assert "broken, as the scenario expected: single mount" in Judgement(Verdict.PASS, findings).reason
 
 

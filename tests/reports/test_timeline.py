@@ -10,7 +10,7 @@ from dataclasses import replace
 import pytest
 
 from fenceline.judge.outages import PHASES
-from fenceline.model.verdict import Finding, Judgement, Phase, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Phase, Verdict
 from fenceline.report import lanes, palette, timeline
 from fenceline.report.frame import LEFT, RIGHT_EDGE, WIDTH, Frame
 from fenceline.report.svg import clean, fit, text_width, wrap
@@ -66,7 +66,7 @@ def busy() -> tuple[list, Judgement]:
             events.append(event(t + 4, "fault.healed", id=f"c{number}"))
         outages.append(replace(sample.web_outage(), start_ns=at(t), end_ns=at(t + 1), seconds=1.0,
                                phases=tuple(Phase(name, 0.2, 0.01) for name in "abcde")))
-    findings = tuple(Finding(f"check {number}", Verdict.FAIL, "x", at(50 + number * 0.2)) for number in range(12))
+    findings = tuple(CheckResult(f"check {number}", Verdict.FAIL, "x", at(50 + number * 0.2)) for number in range(12))
     return events, Judgement(Verdict.FAIL, findings, tuple(outages))
 
 
@@ -229,22 +229,22 @@ def test_a_short_log_a_log_without_faults_and_one_with_an_endless_outage_are_not
 
 
 def test_a_broken_promise_is_never_cut_off_and_is_flagged():
-    late = Judgement(Verdict.FAIL, (Finding("single mount", Verdict.FAIL, "two", at(79)),))
+    late = Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "two", at(79)),))
     assert lanes.window_of(lanes.in_order(sample.heartbeat_cut()), late).end_ns == at(80)
     assert "FAIL: single mount" in texts(picture(judgement=late))
     assert "FAIL: single mount" not in texts(picture())
 
 
 def test_a_promise_that_broke_as_expected_is_flagged_too():
-    expected = Finding("single mount", Verdict.PASS, "broken as expected: twice", at(50))
-    root = picture(judgement=Judgement(Verdict.PASS, (expected, Finding("steps", Verdict.PASS, "all", at(50)))))
+    expected = CheckResult("single mount", Verdict.PASS, "broken as expected: twice", at(50))
+    root = picture(judgement=Judgement(Verdict.PASS, (expected, CheckResult("steps", Verdict.PASS, "all", at(50)))))
     assert "broken: single mount" in texts(root) and not any("steps" in text for text in texts(root))
 
 
 @pytest.mark.parametrize("topology", [None, "web-iscsi"])
 @pytest.mark.parametrize("events", [[], [event(3, "tick", "rs-01")], [event(3, "reply", service="web", ok=True)]])
 def test_next_to_nothing_in_the_log_still_gives_a_picture(events, topology):
-    judgement = Judgement(Verdict.BROKEN, (Finding("harness", Verdict.BROKEN, "no host"),))
+    judgement = Judgement(Verdict.BROKEN, (CheckResult("harness", Verdict.BROKEN, "no host"),))
     root = ElementTree.fromstring(timeline_svg(events, topology and sample.web_iscsi(), judgement))
     assert ("The event log is empty." in texts(root)) is (not events)
     assert "BROKEN: harness: no host" in texts(root)
@@ -265,7 +265,7 @@ def test_text_is_escaped_everywhere():
            event(4, "reply", service=NASTY, ok=True, sender=NASTY, sent_ns=at(2))]
     outage = replace(sample.web_outage(), service=NASTY, start_ns=at(1), end_ns=at(4), owner_before=NASTY,
                      phases=(Phase(NASTY, 19.2, 0.1),))
-    judgement = Judgement(Verdict.FAIL, (Finding(NASTY, Verdict.FAIL, NASTY, at(2)),), (outage,))
+    judgement = Judgement(Verdict.FAIL, (CheckResult(NASTY, Verdict.FAIL, NASTY, at(2)),), (outage,))
     svg = timeline_svg(log, sample.web_iscsi(), judgement)
     root = ElementTree.fromstring(svg)  # well-formed
     svg.encode()  # and can be written

@@ -14,7 +14,7 @@ from fenceline.judge.history import build_history
 from fenceline.judge.settling import Matter
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -226,7 +226,7 @@ def test_a_run_that_is_decided_does_not(log, why):
 
 
 def test_what_is_open_before_is_no_reason():
-    log = base().good(0, 5, A).fault(5, "hang", A, cost=Cost(lost=frozenset({A}))).bad(5, 8, took=.001)
+    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=.001)
     assert undecided_without(log.events, topology()) is None
 
 

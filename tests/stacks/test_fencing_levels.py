@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.judge.demand import has_quorum, unfenceable
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import corosync_conf
@@ -79,7 +79,7 @@ def test_who_has_a_second_level_can_be_fenced_without_the_first():
     assert unfenceable(topology, bmc) == unfenceable(topology, unit) == frozenset()
     assert unfenceable(topology, bmc | unit) == {"rs-01"}
     assert bmc.fencing_slower == {("rs-01", topology.fencing.timeout)} and not bmc.slower_s
-    assert damage.device_out(load_topology("web-iscsi"), "rs-01", "ipmi") == Cost(unfenceable=frozenset({"rs-01"}))
+    assert damage.device_out(load_topology("web-iscsi"), "rs-01", "ipmi") == Impact(unfenceable=frozenset({"rs-01"}))
 
 
 def test_without_the_management_network_only_pills_fence():
@@ -116,7 +116,7 @@ def test_who_has_quorum(breaker, votes, part, wanted):
     planted = ["one-node-is-quorum"] if votes > 1 else []
     topology = parse_topology(raw(nodes__rs_01__votes=votes, mistakes=planted, stack={
         "kind": "pacemaker", "quorum": {"policy": "majority", "auto_tie_breaker": breaker}}), "x")
-    assert has_quorum(topology, Cost(), frozenset(part)) is wanted
+    assert has_quorum(topology, Impact(), frozenset(part)) is wanted
 
 
 def test_a_ping_resource_and_its_rule():

@@ -24,7 +24,7 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 
 
 def title_of(schedule: Schedule) -> str:
@@ -62,67 +62,67 @@ class Stage:
         folder = Run.new_folder(self.base, f"{title} on {topology.name} seed {schedule.seed}")
         (folder / SCHEDULE).write_text(dump_schedule(schedule))
         info = RunInfo(title, origin, ("chaos",), schedule.seed, schedule.driver)
-        scene = Scene(Run(folder, info, self.pool.log), self.pool, self.topologies)
+        context = ScenarioContext(Run(folder, info, self.pool.log), self.pool, self.topologies)
         error: BaseException | None = None
         try:
-            scene.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.changes)
-            Player(scene, schedule, self.hindrance).play()
+            context.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.changes)
+            Player(context, schedule, self.hindrance).play()
         except FencelineError as problem:
             error = problem
         except BaseException as problem:
-            scene.finish(problem)
+            context.finish(problem)
             raise
         outcome = None
         try:
-            judgement = scene.finish(error)
+            judgement = context.finish(error)
             # the log of the next episode begins where the cluster is released
             outcome = (Outcome(Verdict.BROKEN, str(error), folder=str(folder)) if judgement is None else
-                       outcome_of(judgement, scene))
-            if scene.has_cluster:
-                self._release(scene, judgement)
+                       outcome_of(judgement, context))
+            if context.has_cluster:
+                self._release(context, judgement)
             if judgement is not None:
-                self._show(scene, judgement, schedule, outcome)
+                self._show(context, judgement, schedule, outcome)
         except KeyboardInterrupt:
-            if scene.run.judgement is None:
+            if context.run.judgement is None:
                 raise
             with uninterrupted():
-                outcome = outcome or outcome_of(scene.run.judgement, scene)
-                self._show(scene, scene.run.judgement, schedule, outcome)
+                outcome = outcome or outcome_of(context.run.judgement, context)
+                self._show(context, context.run.judgement, schedule, outcome)
             raise InterruptedAfterVerdict(outcome) from None
         return outcome
 
-    def _release(self, scene: Scene, judgement: Judgement | None) -> None:
+    def _release(self, context: ScenarioContext, judgement: Judgement | None) -> None:
         if judgement is not None and judgement.verdict is not Verdict.PASS:
-            scene.cluster.guest_logs.collect(scene.run.folder / "logs")
-        problems = self.pool.release(scene.cluster, judgement)
+            context.cluster.guest_logs.collect(context.run.folder / "logs")
+        problems = self.pool.release(context.cluster, judgement)
         if problems:
-            scene.say("the cluster was taken down, as it could not be healed: " + "; ".join(problems))
+            context.say("the cluster was taken down, as it could not be healed: " + "; ".join(problems))
 
-    def _show(self, scene: Scene, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> None:
+    def _show(self, context: ScenarioContext, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> None:
         """The run's page, and its figures into the history: what can't be shown must not cost the verdict."""
         from fenceline.report import history
         from fenceline.report.html import write_run_page
-        scene.say(f"verdict {judgement.verdict}: {judgement.reason}")
+        context.say(f"verdict {judgement.verdict}: {judgement.reason}")
         try:
-            write_run_page(scene.run.folder)
+            write_run_page(context.run.folder)
             if self.history is not None:
                 with history.opened(self.history) as db:
-                    history.record_run(db, scene.run.folder)
-                    begun = json.loads((scene.run.folder / "run.json").read_text())["begun"]
+                    history.record_run(db, context.run.folder)
+                    begun = json.loads((context.run.folder / "run.json").read_text())["begun"]
                     Memory(db).learn(schedule, outcome, begun)
         except Exception as problem:
-            scene.say(f"the run can't be shown: {problem!r}")
+            context.say(f"the run can't be shown: {problem!r}")
 
 
-def outcome_of(judgement: Judgement, scene: Scene) -> Outcome:
+def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     """What the judge and the log of ``scene`` say that its episode came to."""
-    events = scene.run.log.events()
+    events = context.run.log.events()
     hits = [event.data for event in events if event.kind == "chaos.hit"]
-    state, faults = _where(judgement, events, scene.cluster.topology) if scene.has_cluster else ("", ())
+    state, faults = _where(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
     broken = tuple(finding.check for finding in judgement.findings if finding.verdict is Verdict.FAIL)
     return Outcome(
         judgement.verdict, judgement.reason, broken if judgement.verdict is Verdict.FAIL else (),
-        str(scene.run.folder),
+        str(context.run.folder),
         sum(event.kind == "fault.confirmed" for event in events),
         tuple((hit["state"], hit["fault"], role, "+".join(sorted(set(hit["in_force"])))) for hit in hits
               for role in sorted(set(hit["roles"].values()))),

@@ -32,7 +32,7 @@ from fenceline.faults import ActiveFault, make_fault
 from fenceline.faults.requirements import hindrances, place
 from fenceline.model.event import Event
 from fenceline.scenario.anchors import Anchored, moment
-from fenceline.scenario.scene import Scene
+from fenceline.scenario.scene import ScenarioContext
 
 #: So long (s; longer where machines are emulated) an action may take to end when all is over: its healing may wait for
 #: a boot, and be repeated.
@@ -50,7 +50,7 @@ class Player:
     """``schedule`` on the cluster of ``scene``. ``hindrance`` says what this host can't inject. A fault that is to
     stay is left in force for the scene's end, or with ``heals_all`` healed when the schedule is over."""
 
-    scene: Scene
+    scene: ScenarioContext
     schedule: Schedule
     hindrance: Hindrance = _nothing
     heals_all: bool = False
@@ -233,22 +233,22 @@ class Player:
             "roles": told, "in_force": sorted(active.fault.name for active in self.scene.cluster.faults.active)})
 
 
-def play_chaos(scene: Scene, profile: str, seconds: float, seed: int) -> None:
+def play_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int) -> None:
     """Draws a schedule of ``profile`` for the cluster of ``scene``, plays it there, and leaves it in the run folder.
 
     Raises:
         ProfileError: there is no such profile.
         FaultError: nothing of it fits the topology, or nothing of it took effect.
     """
-    topology = scene.cluster.topology
+    topology = context.cluster.topology
     project = project_here()
-    known_as, changes = scene.given
-    repertoire = Repertoire(topology, load_profile(profile, (project.root / PROFILES,)), scene.service, profile,
+    known_as, changes = context.given
+    repertoire = Repertoire(topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile,
                             changes, known_as)
     schedule = repertoire.draw(seed, seconds)
-    (scene.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
-    where = place(scene.cluster.driver.name)
-    player = Player(scene, schedule, lambda fault: next(iter(hindrances([fault], where)), None), heals_all=True)
+    (context.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
+    where = place(context.cluster.driver.name)
+    player = Player(context, schedule, lambda fault: next(iter(hindrances([fault], where)), None), heals_all=True)
     player.play()
     if not player.confirmed:
         raise FaultError(f"none of the {len(schedule.actions)} actions of the chaos took effect")

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 from fenceline.judge.demand import legitimate_victims, obstacle
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.topology import Topology
 
 #: So long (s), and what the topology says of its hardware, a machine that was lost may need to boot and join again.
@@ -32,7 +32,7 @@ class Taken:
     begin: float
     end: float
     over: float
-    costs: tuple[Cost, ...]
+    costs: tuple[Impact, ...]
     things: frozenset[tuple[str, bool]] = frozenset()
     is_admin: bool = False
 
@@ -53,30 +53,30 @@ class Survival:
 
     def __init__(self, topology: Topology) -> None:
         self.topology = topology
-        self._outcomes: dict[Cost, tuple[Cost, ...]] = {}
-        self._goes_on: dict[Cost, bool] = {}
-        self._may_be_fenced: dict[Cost, frozenset[str]] = {}
-        self._bears: dict[frozenset[tuple[tuple[Cost, ...], int]], bool] = {}
+        self._outcomes: dict[Impact, tuple[Impact, ...]] = {}
+        self._goes_on: dict[Impact, bool] = {}
+        self._may_be_fenced: dict[Impact, frozenset[str]] = {}
+        self._bears: dict[frozenset[tuple[tuple[Impact, ...], int]], bool] = {}
 
-    def over(self, end: float, costs: Iterable[Cost]) -> float:
+    def over(self, end: float, costs: Iterable[Impact]) -> float:
         """When (s) what took ``costs`` away until ``end`` is no longer felt."""
         is_heavy = any(cost.lost or cost.left or cost.unfit or self.victims(cost) for cost in costs)
         return end + (self.topology.boot_time + REJOINS_S if is_heavy else LINGERS_S)
 
-    def outcomes(self, cost: Cost) -> tuple[Cost, ...]:
+    def outcomes(self, cost: Impact) -> tuple[Impact, ...]:
         """What may come of ``cost``: itself, or that one of those who may rightly be fenced for it is."""
         if cost not in self._outcomes:
             victims = () if self.topology.fencing.method == "none" else sorted(self.victims(cost))
             self._outcomes[cost] = (cost, *(cost | damage.machine_lost(self.topology, node) for node in victims))
         return self._outcomes[cost]
 
-    def victims(self, cost: Cost) -> frozenset[str]:
+    def victims(self, cost: Impact) -> frozenset[str]:
         """Who may rightly be fenced for ``cost``."""
         if cost not in self._may_be_fenced:
             self._may_be_fenced[cost] = legitimate_victims(self.topology, cost)
         return self._may_be_fenced[cost]
 
-    def goes_on(self, cost: Cost) -> bool:
+    def goes_on(self, cost: Impact) -> bool:
         """Whether every service is owed while ``cost`` is taken away."""
         if cost not in self._goes_on:
             self._goes_on[cost] = all(obstacle(self.topology, name, cost) is None for name in self.topology.services)
@@ -96,8 +96,8 @@ class Survival:
         return all(self.goes_on(_joined(costs)) for costs in itertools.product(*each))
 
 
-def _joined(costs: Iterable[Cost]) -> Cost:
-    found = Cost()
+def _joined(costs: Iterable[Impact]) -> Impact:
+    found = Impact()
     for cost in costs:
         found |= cost
     return found

@@ -15,7 +15,7 @@ from fenceline.faults.says import Says
 from fenceline.machines.frames import Watch
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model.addressing import device
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -59,9 +59,9 @@ class VipStranger(_AddressFault):
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     says: ClassVar[tuple[Says, ...]] = (Says("a stranger answers for the VIP of <service>"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # clients ask whom they heard last: nothing that the cluster does helps them
-        return Cost(stopped=frozenset({self.service}))
+        return Impact(stopped=frozenset({self.service}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the stranger who wants the address of {self.service}")})
@@ -132,9 +132,9 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
     def _table(self) -> str:
         return f"fl_garp_{self.service.replace('-', '_')}"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # clients find the new owner when they ask again, as they do for who does not answer
-        return Cost(slower_s=_ASKED_AGAIN)
+        return Impact(slower_s=_ASKED_AGAIN)
 
     def inject(self, cluster: Site) -> None:
         vip, network = self._vip(cluster)

@@ -13,7 +13,7 @@ from fenceline.faults.claims import Claim, Once
 from fenceline.faults.parameters import SERVICE, Node, Service, Several, Text
 from fenceline.faults.says import Says, Stage
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.stacks.base import MaintainsNodes, able
 
 if TYPE_CHECKING:
@@ -46,8 +46,8 @@ class Move:
     def targets(self) -> tuple[str, ...]:
         return (self.node,)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(disturbed=frozenset({self.service}))
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(disturbed=frozenset({self.service}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # a further move takes the place of the one before, and the last one that is healed frees the service
@@ -84,8 +84,8 @@ class Ban(Move):
     says: ClassVar[tuple[Says, ...]] = (Says("<service> is forbidden to run on <node>"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("<service> is allowed to run on <node> again"),)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(unfit_for=frozenset({(self.service, self.node)}))  # elsewhere it goes on
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(unfit_for=frozenset({(self.service, self.node)}))  # elsewhere it goes on
 
     def inject(self, cluster: Site) -> None:
         able(cluster.stack, "ban").ban(self.service, self.node)
@@ -115,7 +115,7 @@ class ConfigChange(OnCluster):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the property {self.key}")})
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.property_set(topology, self.key, self.value)
 
     def inject(self, cluster: Site) -> None:
@@ -166,8 +166,8 @@ class Standby(OnNode):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the standby of {self.node}")})
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(unfit=frozenset({self.node}))
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(unfit=frozenset({self.node}))
 
     def inject(self, cluster: Site) -> None:
         cluster.stack.standby(self.node, on=True)
@@ -201,7 +201,7 @@ class _ClusterProperty(OnCluster):
     def _query(self, cluster: Site) -> str:
         return cluster.stack.property(self.property_name) or ""
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.property_set(topology, self.property_name, self.value)
 
     def inject(self, cluster: Site) -> None:
@@ -280,11 +280,11 @@ class NodeMaintenance(OnNode):
         cluster.poll(matches, _SPREAD, f"{self.node} to be {'in' if wanted else 'out of'} maintenance", FaultError)
         return {"maintenance": wanted}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """What runs there is left alone; nothing else is to be started there."""
         may = [name for name in topology.services if self.node in topology.preferred_nodes(name)]
         names = may if "*" in self.services else self.services
-        return Cost(unfit=frozenset({self.node}), unmanaged_on=frozenset((name, self.node) for name in names))
+        return Impact(unfit=frozenset({self.node}), unmanaged_on=frozenset((name, self.node) for name in names))
 
 
 @fault
@@ -314,9 +314,9 @@ class ManualFencing(Once, OnNode):
     needs: ClassVar[tuple[str, ...]] = ("fencing by hand",)
     says: ClassVar[tuple[Says, ...]] = (Says("the operator tells <by> by hand that <node> is off"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # one that is not off hears that it was fenced, and stops, or is reset
-        return damage.victim(topology, self.node) | Cost(said_off=frozenset({self.node}))
+        return damage.victim(topology, self.node) | Impact(said_off=frozenset({self.node}))
 
     def inject(self, cluster: Site) -> None:
         line = f"echo $$ > {_CONFIRMED_BY}; exec stonith_admin --confirm {shlex.quote(self.node)}"

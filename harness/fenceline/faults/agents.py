@@ -14,7 +14,7 @@ from fenceline.faults.claims import Claim, inside
 from fenceline.faults.node import InGuest
 from fenceline.faults.parameters import Choice, Seconds, Service
 from fenceline.faults.says import Says
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.stacks.offers import agent_file
 
 if TYPE_CHECKING:
@@ -136,11 +136,11 @@ class AgentFails(_Agent):
                              f"{status} after {seconds:.2f} s)")
         return {"agent": f"fails after {seconds:.2f} s"}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """Whoever can't stop is fenced for it; whoever can't start does not serve it."""
         if self.action == "start":
-            return Cost(unfit_for=frozenset({(self.service, self.node)}))
-        return Cost(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
+            return Impact(unfit_for=frozenset({(self.service, self.node)}))
+        return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
 
 
 @fault
@@ -170,14 +170,14 @@ class AgentSlow(_Agent):
                              f"{seconds:.2f} s")
         return {"agent": "ends" if status == _PROBED else "still at it", "after_s": round(seconds, 2)}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """A failover takes so much longer. What takes longer than the cluster waits for has failed."""
         timeout = topology.stack.action_timeout_s
         if self.seconds < timeout:
-            return Cost(slower_s=self.seconds)
+            return Impact(slower_s=self.seconds)
         if self.action == "start":
-            return Cost(unfit_for=frozenset({(self.service, self.node)}), slower_s=timeout)
-        return Cost(victims=frozenset({self.node}), disturbed=frozenset({self.service}), slower_s=timeout)
+            return Impact(unfit_for=frozenset({(self.service, self.node)}), slower_s=timeout)
+        return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}), slower_s=timeout)
 
 
 # An open file in a message that nobody has received yet is nobody's: no look at /proc finds who has it, and the kernel
@@ -265,10 +265,10 @@ class MountBusy(InGuest):
             raise FaultError(f"what keeps the mount of {self.service} busy on {self.node} is still there")
         return {"process": "gone"}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """A process is killed within seconds; against the kernel the stop runs into its timeout, and the node is fenced
         for it."""
         if self.by == "process":
-            return Cost(slower_s=_KILLED)
-        return Cost(victims=frozenset({self.node}), disturbed=frozenset({self.service}),
+            return Impact(slower_s=_KILLED)
+        return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}),
                     slower_s=topology.stack.action_timeout_s)

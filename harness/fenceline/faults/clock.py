@@ -12,7 +12,7 @@ from fenceline.faults.base import fault
 from fenceline.faults.node import InGuest, wait_running
 from fenceline.faults.parameters import Number, Seconds
 from fenceline.faults.says import Says, Stage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -71,9 +71,9 @@ def clock_offset(cluster: Site, node: str) -> tuple[float, float]:
 class _Clock(InGuest):
     """The clock of ``node`` goes wrong."""
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # nothing here goes by the time of day
-        return Cost()
+        return Impact()
 
     holds: ClassVar[str] = "the clock"
 

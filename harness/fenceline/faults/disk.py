@@ -13,7 +13,7 @@ from fenceline.faults.parameters import Choice, Count, Lun, Seconds
 from fenceline.faults.says import Says
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.storage.iscsi.mapped import DMSETUP, device, find_disk, mapping
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ class _Disk(OnCluster):
 
     lun: Lun
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return (damage.storage_out(topology, damage.services_on(topology, self.lun))
                 | damage.pills_lost(topology, [self.lun]))
 
@@ -192,7 +192,7 @@ class DiskDelay(_Disk):
     needs: ClassVar[tuple[str, ...]] = ("guest module dm-delay",)
     says: ClassVar[tuple[Says, ...]] = (Says("the disk behind the LUN <lun> is <delay:ms> late"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.disk_late(topology, damage.services_on(topology, self.lun), self.delay)
 
     def inject(self, cluster: Site) -> None:
@@ -229,9 +229,9 @@ class WriteCacheLies(_Disk):
     def _cache(self) -> str:
         return f"{mapping(self.lun)}-cache"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # only the storage machine's power-off tells
-        return Cost()
+        return Impact()
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # one module makes the memory disks of all caches, and is unloaded with the last of them

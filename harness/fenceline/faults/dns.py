@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.node import InGuest
 from fenceline.faults.says import Says
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -37,9 +37,9 @@ class DnsGone(InGuest):
     says: ClassVar[tuple[Says, ...]] = (Says("no name server answers <node>"),)
     holds: ClassVar[str] = "the name server"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # nothing here goes by names; whoever looks one up all the same waits
-        return Cost(slower_s=2 * _LOOKUP)
+        return Impact(slower_s=2 * _LOOKUP)
 
     def inject(self, cluster: Site) -> None:
         self._run(cluster, f"[ ! -e {_KEPT} ] || exit 3; cat {_CONF} > {_KEPT} 2>/dev/null || : > {_KEPT}; "

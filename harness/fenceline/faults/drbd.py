@@ -19,7 +19,7 @@ from fenceline.faults.says import Says
 from fenceline.judge.replicas import SPLIT_BRAIN
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.storage.drbd import resources as drbd
 from fenceline.storage.drbd.kind import DrbdKind
 from fenceline.storage.drbd.model import Drbd
@@ -103,7 +103,7 @@ class DrbdLinkCut(BridgeRule, OnCluster):
     def _table(self) -> str:
         return f"fl_drbd_{self.resource.replace('-', '_')}"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return DrbdKind().replication_lost(topology, self.resource)
 
     def inject(self, cluster: Site) -> None:
@@ -142,8 +142,8 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         return {"connections": connections(), "waited_s": round(waited, 3)}
 
 
-def _without_replica(topology: Topology, node: str, resource: str) -> Cost:
-    return Cost(unfit_for=frozenset((service, node) for service in damage.services_on(topology, resource)))
+def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
+    return Impact(unfit_for=frozenset((service, node) for service in damage.services_on(topology, resource)))
 
 
 @dataclass(frozen=True)
@@ -184,9 +184,9 @@ class DrbdSplitBrain(_OneReplica):
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
     says: ClassVar[tuple[Says, ...]] = (Says("a split brain of <resource> is forced on <node>"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # the one that is primary goes on; its peer, which stays alone, has a disk that can be promoted
-        return Cost()
+        return Impact()
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the histories of {self.resource}")})
@@ -227,7 +227,7 @@ class DrbdDiskFailure(_OneReplica):
     says: ClassVar[tuple[Says, ...]] = (Says("the disk of <resource> on <node> fails"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("the disk of <resource> on <node> is replaced"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # a primary goes on by its peer's disk: what is lost is the node that could take over
         return _without_replica(topology, self.node, self.resource)
 
@@ -263,9 +263,9 @@ class DrbdResync(Once, _OneReplica):
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
     says: ClassVar[tuple[Says, ...]] = (Says("the replica of <resource> on <node> is invalidated"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # that it is half filled the disk says itself, for as long as it is (``fenceline.judge.behind``)
-        return Cost()
+        return Impact()
 
     def inject(self, cluster: Site) -> None:
         settings(cluster, self.resource)

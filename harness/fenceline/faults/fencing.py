@@ -14,7 +14,7 @@ from fenceline.faults.says import Says
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import IpmiAnswer, ask_bmc
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.fencing import IPMI
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class FenceDeviceDead(_DeviceFault):
     )
     mode: ClassVar[BmcMode] = BmcMode.SILENT
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.device_out(topology, self.node, IPMI)
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
@@ -117,7 +117,7 @@ class FenceDeviceSlow(_DeviceFault):
     def mode(self) -> BmcMode:
         return BmcMode.SLOW(self.seconds)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.device_late(topology, self.node, self.seconds)
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
@@ -140,7 +140,7 @@ class FenceDevicePassword(_DeviceFault):
     )
     mode: ClassVar[BmcMode] = BmcMode.WRONG_PASSWORD
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.device_out(topology, self.node, IPMI)
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
@@ -165,9 +165,9 @@ class FenceDeviceLies(_DeviceFault):
     )
     mode: ClassVar[BmcMode] = BmcMode.LIES
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # the cluster is told that all is well, and has no reason not to go on: what this takes away is safety
-        return Cost()
+        return Impact()
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
         # not by an "off": that would be a lie told to the cluster's judge by us
@@ -210,9 +210,9 @@ class FenceDeviceEarly(_DeviceFault):
                              f"{self.seconds:g} s")
         return {"ipmitool": answer.text, "answered_s": round(answer.seconds, 3), "lamp_after_s": round(waited, 3)}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """Nothing: what is taken over too early is the promise that it breaks."""
-        return Cost()
+        return Impact()
 
 
 @dataclass(frozen=True)
@@ -251,7 +251,7 @@ class FenceDeviceGentle(_Behaves):
     def mode(self) -> BmcMode:
         return BmcMode.GENTLE(self.seconds)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.fencing_slower([self.node], self.seconds)
 
 
@@ -269,9 +269,9 @@ class FenceDeviceOnNodeSupply(_Behaves):
     )
     mode: ClassVar[BmcMode] = BmcMode.ON_NODE_SUPPLY
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """Nothing: who builds it so must have a second way to fence, as the service is promised all the same."""
-        return Cost()
+        return Impact()
 
 
 @fault
@@ -296,10 +296,10 @@ class FenceDeviceLeavesOff(_Behaves):
         waited = wait_tick(cluster, self.node, cluster.boot_deadline)
         return {**super().confirm_healed(cluster), "ran_after_s": round(waited, 3)}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """A fencing that reboots never counts: fence_ipmilan asks for the power to be on without end (watched: once in
         1.2 s, until Pacemaker gives it up). One that only switches off is as good as ever."""
-        return damage.device_out(topology, self.node, IPMI) if topology.fencing.action == "reboot" else Cost()
+        return damage.device_out(topology, self.node, IPMI) if topology.fencing.action == "reboot" else Impact()
 
 
 @fault
@@ -329,9 +329,9 @@ class FenceDeviceWrongNode(_DeviceFault):
     def mode(self) -> BmcMode:
         return BmcMode.WRONG_NODE(self.other)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # for the cluster the node is fenced, and it goes on, with whoever is left
-        return Cost(victims=frozenset({self.other}))
+        return Impact(victims=frozenset({self.other}))
 
     def inject(self, cluster: Site) -> None:
         if self.other not in cluster.topology.cluster_nodes:

@@ -16,7 +16,7 @@ from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import counted
 from fenceline.model import damage
 from fenceline.model.addressing import address, device
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -101,7 +101,7 @@ class Firewall(_Rules):
         return [node for node in topology.nodes_in(network)
                 if node != self.node and ("*" in self.peers or node in self.peers)]
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         plugged = topology.networks_of(self.node) if self.node in topology.nodes else ()
         networks = [network for network in self.networks if network in plugged]
         links = frozenset((network, other, self.node) if self.way == "in" else (network, self.node, other)
@@ -160,8 +160,8 @@ class PortShut(_Rules):
     )
     heal_says: ClassVar[tuple[Says, ...]] = (Says("the firewall of <node> lets the port of <service> through again"),)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(unfit_for=frozenset({(self.service, self.node)}))
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(unfit_for=frozenset({(self.service, self.node)}))
 
     def _port(self, cluster: Site) -> int:
         return cluster.topology.services[self.service].port

@@ -14,7 +14,7 @@ from fenceline.faults.process import ages_of, daemon_process, service_daemon, si
 from fenceline.faults.says import Says, who_serves
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -42,7 +42,7 @@ class CpuOverload(EndsByItself, NodeFault):
     samples: ClassVar[tuple[str, ...]] = ("node={active}", "node={storage-host}")
     says: ClassVar[tuple[Says, ...]] = (Says("the CPU of <node> is overloaded for <seconds>"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.starved(topology, self.node)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -97,7 +97,7 @@ class DaemonKill(Once, OnNode):
     )
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.daemon_out(topology, self.node, self.daemon)
 
     def inject(self, cluster: Site) -> None:
@@ -160,8 +160,8 @@ class ServiceKill(Once, OnNode):
     needs: ClassVar[tuple[str, ...]] = ("process {service}",)
     says: ClassVar[tuple[Says, ...]] = (Says("the process of <service> is killed", node=who_serves),)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(disturbed=frozenset({self.service}))
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(disturbed=frozenset({self.service}))
 
     def inject(self, cluster: Site) -> None:
         daemon = service_daemon(cluster, self.service)

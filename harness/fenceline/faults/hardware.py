@@ -15,7 +15,7 @@ from fenceline.model import damage
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
-    from fenceline.model.cost import Cost
+    from fenceline.model.cost import Impact
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -42,7 +42,7 @@ class CpuSlow(NodeFault):
     says: ClassVar[tuple[Says, ...]] = (Says("all work of <node> takes <times:number> times as long"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("<node> is as fast as before"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.slow(topology, self.node, self.times)
 
     def inject(self, cluster: Site) -> None:

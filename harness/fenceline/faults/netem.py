@@ -20,7 +20,7 @@ from fenceline.guest.ping import Ping, parse_ping, ping_command
 from fenceline.machines.packets import Shaping
 from fenceline.model import packetdamage
 from fenceline.model.addressing import address, device
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -140,7 +140,7 @@ class PacketDelay(_Netem):
         if self.jitter > self.delay:
             raise ValueError(f"jitter: {self.jitter:g} s is more than the delay, {self.delay:g} s")
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return packetdamage.packets_late(topology, self.network, self.node, self.delay + 2 * self.jitter)
 
     def _shaping(self) -> Shaping:
@@ -175,8 +175,8 @@ class PacketDuplicate(_NetemShare):
     name: ClassVar[str] = "packet-duplicate"
     says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the packets of <node> on the <network> are duplicated"),)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost()
+    def costs(self, topology: Topology) -> Impact:
+        return Impact()
 
     def _shaping(self) -> Shaping:
         return Shaping(duplicated=self.percent)
@@ -194,7 +194,7 @@ class PacketReorder(_NetemShare):
     name: ClassVar[str] = "packet-reorder"
     says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the packets of <node> on the <network> are reordered"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return packetdamage.packets_late(topology, self.network, self.node, _OVERTAKEN)
 
     def _shaping(self) -> Shaping:
@@ -216,7 +216,7 @@ class PacketCorrupt(_NetemShare):
     )
     says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the packets of <node> on the <network> are corrupted"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # what is corrupt is dropped by whoever checks it
         return packetdamage.packets_lost(topology, self.network, self.percent, self.node)
 
@@ -243,7 +243,7 @@ class PacketLossBursts(_NetemShare):
         Says("<percent> % of the packets of <node> on the <network> are lost, <burst> in a row"),
     )
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return packetdamage.packets_lost(topology, self.network, self.percent, self.node, self.burst)
 
     def _chances(self) -> tuple[float, float]:
@@ -289,7 +289,7 @@ class PacketHold(_Netem):
         Says("the packets of <node> on the <network> are held, and delivered every <period:ms>"),
     )
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return packetdamage.packets_late(topology, self.network, self.node, self.period)
 
     def _shaping(self) -> Shaping:

@@ -21,7 +21,7 @@ from fenceline.guest.ping import ping_command
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage, packetdamage
 from fenceline.model.addressing import address
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -77,7 +77,7 @@ class NetworkCut(OnNode):
         Says("the <networks> of <node> is mended"),
     )
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.cables_cut(topology, self.node, self.networks)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -171,7 +171,7 @@ class CutOneByOne:
     def _cuts(self) -> list[NetworkCut]:
         return [NetworkCut(node, self.networks) for node in self.nodes]
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return reduce(or_, (cut.costs(topology) for cut in self._cuts()))
 
     def inject(self, cluster: Site) -> None:
@@ -229,7 +229,7 @@ class PacketDrop(BridgeRule, OnCluster):
         """Which packets; all."""
         return Packets()
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return packetdamage.packets_lost(topology, self.network, self.percent)
 
     def inject(self, cluster: Site) -> None:

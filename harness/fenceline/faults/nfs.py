@@ -17,7 +17,7 @@ from fenceline.faults.says import Says
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage
 from fenceline.model.addressing import management_address
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.storage.nfs import server as nfs
 
 if TYPE_CHECKING:
@@ -50,7 +50,7 @@ def answers(cluster: Site, address: str) -> bool:
             return False
 
 
-def _all_out(topology: Topology) -> Cost:
+def _all_out(topology: Topology) -> Impact:
     server = topology.storage.nfs.server if topology.storage.nfs else ""
     return damage.storage_out(topology, damage.services_of(topology, server))
 
@@ -87,12 +87,12 @@ class NfsRestart(EndsByItself, _ServerFault):
         Says("the NFS server is away for <seconds>"),
     )
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # one that has just started lets only former clients in for its grace time
         own = topology.storage.nfs
         if own is None:
-            return Cost()
-        return Cost(slower_s=self.seconds + own.grace, disturbed=damage.services_of(topology, own.server))
+            return Impact()
+        return Impact(slower_s=self.seconds + own.grace, disturbed=damage.services_of(topology, own.server))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the daemon of the NFS server")})
@@ -132,7 +132,7 @@ class NfsHang(BridgeRule, _ServerFault):
     heal_says: ClassVar[tuple[Says, ...]] = (Says("the NFS server goes on"),)
     _table: ClassVar[str] = "fl_nfs_hang"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return _all_out(topology)
 
     def inject(self, cluster: Site) -> None:
@@ -168,7 +168,7 @@ class NfsStale(_ServerFault):
     )
     heal_says: ClassVar[tuple[Says, ...]] = (Says("the NFS server has its old exports again"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # whoever mounts it anew is served; a stop may fail over what is mounted now
         return replace(_all_out(topology), stopped=frozenset(), disturbed=_all_out(topology).stopped)
 

@@ -11,7 +11,7 @@ from fenceline.faults.claims import Claim, inside, power
 from fenceline.faults.says import Says
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.fencing import SBD
 
 if TYPE_CHECKING:
@@ -174,7 +174,7 @@ class PowerOff(NodeFault):
     says: ClassVar[tuple[Says, ...]] = (Says("the power of <node> is cut"),)
     heal_says: ClassVar[tuple[Says, ...]] = SWITCHED_ON
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.machine_lost(topology, self.node)
 
     @staticmethod
@@ -227,7 +227,7 @@ class Hang(NodeFault):
     says: ClassVar[tuple[Says, ...]] = (Says("<node> hangs"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("<node> wakes up"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.machine_lost(topology, self.node)
 
     def _watchdog(self, cluster: Site) -> float:

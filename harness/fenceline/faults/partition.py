@@ -18,7 +18,7 @@ from fenceline.faults.shares import by_chance
 from fenceline.machines.frames import Watch
 from fenceline.model import damage, packetdamage
 from fenceline.model.addressing import address
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.shape import Line
 
 if TYPE_CHECKING:
@@ -38,11 +38,11 @@ _ENOUGH_SENT, _ENOUGH_LOST = 60, 5
 class _LostLinks(BridgeRule, OnCluster):
     """Frames from some nodes to some others are dropped in ``networks``. Not a dataclass with fields of its own."""
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         try:
             links = self.links(topology)
         except FaultError:  # not in this cluster: it is refused when it is injected
-            return Cost()
+            return Impact()
         return damage.links_lost(topology, frozenset((network, *link) for network in self.networks for link in links))
 
     def misfit(self, topology: Topology) -> str | None:
@@ -274,12 +274,12 @@ class LinkLoss(OneWay):
                              f"lost, {self.percent:g} % wanted")
         return {"frames_sent": sent, "frames_heard": heard, "lost_percent": round(lost, 2)}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # what loses half is as good as cut; what loses less may cost a token now and then
         if self.percent >= packetdamage.CUT_PERCENT:
             return super().costs(topology)
         links = frozenset((network, self.sender, self.receiver) for network in self.networks)
-        return Cost() if self.percent <= packetdamage.BORNE_PERCENT else packetdamage.unsteady(
+        return Impact() if self.percent <= packetdamage.BORNE_PERCENT else packetdamage.unsteady(
             topology, links, self.percent)
 
 

@@ -15,7 +15,7 @@ from fenceline.faults.says import Says
 from fenceline.fencing import pdu, snmp
 from fenceline.model import damage
 from fenceline.model.addressing import harness_address, pdu_address
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -45,9 +45,9 @@ class PduDead(OnCluster):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the power distribution unit {self.unit}")})
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         plugged = topology.fencing.pdus[self.unit].outlets.values() if self.unit in topology.fencing.pdus else ()
-        return reduce(or_, (damage.device_out(topology, node, self.unit) for node in sorted(set(plugged))), Cost())
+        return reduce(or_, (damage.device_out(topology, node, self.unit) for node in sorted(set(plugged))), Impact())
 
     def inject(self, cluster: Site) -> None:
         cluster.pdus.kill(self.unit, True)

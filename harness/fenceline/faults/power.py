@@ -19,7 +19,7 @@ from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.says import Says, all_members
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 
 if TYPE_CHECKING:
@@ -120,7 +120,7 @@ class PowerOffSeveral:
     def targets(self) -> tuple[str, ...]:
         return self.nodes
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return reduce(or_, (damage.machine_lost(topology, node) for node in self.nodes))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -161,7 +161,7 @@ class Shutdown(PowerOff):
     says: ClassVar[tuple[Says, ...]] = (Says("<node> is shut down"),)
     heal_says: ClassVar[tuple[Says, ...]] = SWITCHED_ON
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.machine_left(topology, self.node)
 
     def inject(self, cluster: Site) -> None:

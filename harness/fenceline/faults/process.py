@@ -15,7 +15,7 @@ from fenceline.faults.parameters import Daemon, Service
 from fenceline.faults.says import Says, who_serves
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -135,7 +135,7 @@ class DaemonStop(_Stopped):
     says: ClassVar[tuple[Says, ...]] = (Says("the daemon <daemon> hangs on <node>"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("the daemon <daemon> goes on on <node>"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.daemon_out(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -172,7 +172,7 @@ class DaemonRespawnLoop(InGuest):
     def _pid_file(self) -> str:
         return f"/run/fenceline-respawn-{self.daemon}.pid"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.daemon_out(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -232,9 +232,9 @@ class ServiceStop(_Stopped):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({inside(f"the daemon of {self.service}", self.node)})
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # a stop of what hangs may fail, and the node be fenced for that
-        return damage.victim(topology, self.node) | Cost(disturbed=frozenset({self.service}))
+        return damage.victim(topology, self.node) | Impact(disturbed=frozenset({self.service}))
 
     def _process(self, cluster: Site) -> str:
         daemon = service_daemon(cluster, self.service)

@@ -16,7 +16,7 @@ from fenceline.faults.says import Says
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model.addressing import CLIENT_NAME, ping_address
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -90,8 +90,8 @@ class QuorumDeviceStop(OnCluster):
         if wait_running(cluster, device):
             cluster.session(device).run(["systemctl", action, "corosync-qnetd.service"], within=40)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(quorum_device=True)
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(quorum_device=True)
 
     def inject(self, cluster: Site) -> None:
         self._systemctl(cluster, "stop")
@@ -134,8 +134,8 @@ class ExpectedVotes(OnCluster):
     def _own(self, cluster: Site) -> int:
         return cluster.topology.expected_votes
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(votes=self.votes)
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(votes=self.votes)
 
     def inject(self, cluster: Site) -> None:
         self._set(cluster, self.votes)
@@ -179,9 +179,9 @@ class PingLost(BridgeRule):
                              f"{', '.join(topology.nodes)}")
         return str(found)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # every member misses it alike: none is worth less than another, but by a rule all may be worth too little
-        return Cost(stopped=topology.stack.stopped_without(topology, {self.pinged}))
+        return Impact(stopped=topology.stack.stopped_without(topology, {self.pinged}))
 
     def borne(self, topology: Topology) -> float:
         """For how long (s) it costs nothing."""

@@ -13,7 +13,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.disk import lun_number
 from fenceline.faults.parameters import Lun
 from fenceline.faults.says import Says
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.storage.iscsi.target import disk_path
 
 if TYPE_CHECKING:
@@ -63,9 +63,9 @@ class _Reservation(OnCluster):
 
     lun: Lun
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # members are registered, and write: what is lost with it is what keeps others off
-        return Cost()
+        return Impact()
 
     def _members(self, cluster: Site) -> dict[str, int]:
         """The members that run, with the key of each."""

@@ -14,7 +14,7 @@ from fenceline.faults.node import InGuest, reach, wait_running, wait_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.says import Says
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -67,9 +67,9 @@ class MemoryPressure(EndsByItself, _Load):
     samples: ClassVar[tuple[str, ...]] = ("node={active} percent=30", "node={active} percent=80")
     says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the memory of <node> is taken for <seconds>"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # with what the machine itself needs the rest does not go in
-        return damage.victim(topology, self.node) if self.percent > _FITS else Cost()
+        return damage.victim(topology, self.node) if self.percent > _FITS else Impact()
 
     def inject(self, cluster: Site) -> None:
         total = int(self._run(cluster, "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
@@ -110,7 +110,7 @@ class IoLoad(EndsByItself, _Load):
     name: ClassVar[str] = "io-load"
     says: ClassVar[tuple[Says, ...]] = (Says("the disk of <node> is kept busy for <seconds>"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.victim(topology, self.node)
 
     def inject(self, cluster: Site) -> None:
@@ -137,10 +137,10 @@ class DiskFull(InGuest):
     samples: ClassVar[tuple[str, ...]] = ("node={standby} disk=logs", "node={active} disk=service ?filesystem")
     says: ClassVar[tuple[Says, ...]] = (Says("the <disk:log=logs|service> disk of <node> is full"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         if self.disk == "logs":
             return damage.victim(topology, self.node)  # nothing of a service is there; a stop may trip over it
-        return Cost(stopped=frozenset(name for name, service in topology.services.items() if service.filesystem))
+        return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.filesystem))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # what fills it outlives the machine's power; the service's file system moves about with it
@@ -205,7 +205,7 @@ class ProcessExhaustion(EndsByItself, InGuest):
     says: ClassVar[tuple[Says, ...]] = (Says("no process can be started on <node> for <seconds>"),)
     holds: ClassVar[str] = "the table of processes"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.exhausted(topology, self.node)
 
     def inject(self, cluster: Site) -> None:
@@ -244,7 +244,7 @@ class FileExhaustion(InGuest):
     says: ClassVar[tuple[Says, ...]] = (Says("no file can be opened on <node>"),)
     holds: ClassVar[str] = "the table of open files"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return damage.exhausted(topology, self.node)
 
     def inject(self, cluster: Site) -> None:

@@ -24,7 +24,7 @@ _WORD = re.compile(r"<(?P<name>\w+)(?::(?P<kind>[^<>]+))?>")
 
 
 class Stage(Protocol):
-    """Who plays in a scenario, as far as a sentence's values need it: see ``fenceline.scenario.scene.Scene``."""
+    """Who plays in a scenario, as far as a sentence's values need it: see ``fenceline.scenario.scene.ScenarioContext``."""
 
     @property
     def cluster(self) -> Any:

@@ -19,7 +19,7 @@ from fenceline.faults.node import reach, start_component, switch_on, was_off
 from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.says import Says, all_members, only_node
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.stacks.offers import components
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ class _Software:
     def targets(self) -> tuple[str, ...]:
         raise NotImplementedError
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return reduce(or_, (damage.machine_left(topology, node) for node in self.targets))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -248,13 +248,13 @@ class ComponentStop(OnNode, _Software):
                                                f"systemctl reset-failed {self.component}.service || :", within=20)
             start(cluster, self.targets)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # with Pacemaker stopped in order, the node votes on and serves nothing, and if it is lost now, the others know
         # that it is down; a node's own part of the quorum device takes that from one node alone, which the others have
         # still
         if self.component == "pacemaker" and self.how == "stop":
-            return Cost(unfit=frozenset({self.node}), said_off=frozenset({self.node}))
-        return Cost() if self.component == "corosync-qdevice" else damage.machine_lost(topology, self.node)
+            return Impact(unfit=frozenset({self.node}), said_off=frozenset({self.node}))
+        return Impact() if self.component == "corosync-qdevice" else damage.machine_lost(topology, self.node)
 
 
 #: What heals a node whose cluster software does not run.
@@ -354,11 +354,11 @@ class NearQuorum(OnCluster, _Software):
             found.append(tuple(sorted(up)))
         return found
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # whoever was stopped once; by design there is no quorum in between
         nodes = topology.cluster_nodes
         rounds = [set(chosen) for chosen in self.plan(nodes)] if len(nodes) > 2 else []
-        return Cost(left=frozenset(nodes) - set.intersection(set(nodes), *rounds))
+        return Impact(left=frozenset(nodes) - set.intersection(set(nodes), *rounds))
 
     def inject(self, cluster: Site) -> None:
         if cluster.topology.stack.quorum.without_quorum == "ignore" or len(cluster.topology.cluster_nodes) < 3:

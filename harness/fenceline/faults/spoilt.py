@@ -14,7 +14,7 @@ from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Service
 from fenceline.faults.says import Says
 from fenceline.faults.software import FAMILY  # noqa: F401 - one part of the reference page for both
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -35,8 +35,8 @@ class ConfigurationSpoilt(OnNode):
     says: ClassVar[tuple[Says, ...]] = (Says("the configuration of <service> is spoilt on <node>"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("the configuration of <service> on <node> is put right"),)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(unfit_for=frozenset({(self.service, self.node)}))
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(unfit_for=frozenset({(self.service, self.node)}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the configuration of {self.service} on {self.node}")})

@@ -10,7 +10,7 @@ from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
 from fenceline.faults.says import Says
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.stacks.base import able
 
 if TYPE_CHECKING:
@@ -36,8 +36,8 @@ class ServiceStopped(OnCluster):
     says: ClassVar[tuple[Says, ...]] = (Says("<service> is stopped by the administrator"),)
     heal_says: ClassVar[tuple[Says, ...]] = (Says("<service> is started by the administrator again"),)
 
-    def costs(self, topology: Topology) -> Cost:
-        return Cost(stopped=frozenset({self.service}), disturbed=frozenset({self.service}))
+    def costs(self, topology: Topology) -> Impact:
+        return Impact(stopped=frozenset({self.service}), disturbed=frozenset({self.service}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the switch of {self.service}")})

@@ -11,7 +11,7 @@ from fenceline.faults.claims import Claim, Once
 from fenceline.faults.node import InGuest, wait_running, was_off
 from fenceline.faults.says import Says
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.storage import STORAGE
 from fenceline.storage.iscsi.target import PORT, target_name
 
@@ -59,10 +59,10 @@ class TargetStop(OnCluster):
         iscsi = topology.storage.iscsi
         return frozenset({Claim("the iSCSI target", iscsi.target if iscsi else None)})
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         iscsi = topology.storage.iscsi
         if iscsi is None:
-            return Cost()
+            return Impact()
         return (damage.storage_out(topology, damage.services_of(topology, iscsi.target))
                 | damage.pills_lost(topology, [lun.name for lun in iscsi.luns]))
 
@@ -117,7 +117,7 @@ class SessionLogout(_Session):
     says: ClassVar[tuple[Says, ...]] = (Says("the iSCSI session of <node> is ended"),)
     holds: ClassVar[str] = "the iSCSI session"
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # as with the cable to the storage host, but for what else it exports
         return damage.session_lost(topology, STORAGE["iscsi"], self.node)
 
@@ -188,11 +188,11 @@ class SessionReset(Once, _Session):
     name: ClassVar[str] = "session-reset"
     says: ClassVar[tuple[Says, ...]] = (Says("the iSCSI session of <node> breaks, and begins again"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # what is under way is sent again when it is logged in again
         iscsi = topology.storage.iscsi
         own = damage.services_of(topology, iscsi.target) if iscsi else frozenset()
-        return Cost(disturbed=own, slower_s=_LOGGED_IN if own else 0.0)
+        return Impact(disturbed=own, slower_s=_LOGGED_IN if own else 0.0)
 
     def _connections(self, cluster: Site) -> list[str]:
         """The node's own ends of its connections to the target."""

@@ -16,7 +16,7 @@ from fenceline.faults.parameters import Seconds
 from fenceline.faults.says import Says
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -73,7 +73,7 @@ class _Still(NodeFault):
             self._resume(cluster)
             switch_on(cluster, self.node)  # it may have been fenced in its sleep
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         """While the node stands still it is out, which its machine tells; one that is not heard of for long may be
         fenced."""
         return damage.still(topology, self.node, self.seconds)

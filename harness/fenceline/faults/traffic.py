@@ -16,7 +16,7 @@ from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import Drop, Packets, Shaping
 from fenceline.model import damage, packetdamage
 from fenceline.model.addressing import address
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.stacks.offers import lacking
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ class RateLimit(NodeTraffic):
     needs: ClassVar[tuple[str, ...]] = ("program tc",)
     says: ClassVar[tuple[Says, ...]] = (Says("<node> receives at most <kbit> kbit/s on the <network>"),)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return packetdamage.rate_limited(topology, self.network, self.node, self.kbit)
 
     def inject(self, cluster: Site) -> None:
@@ -157,7 +157,7 @@ class PacketKindDrop(PacketDrop):
     )
     needs: ClassVar[tuple[str, ...]] = ("packets {kind}",)
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         return packetdamage.kind_lost(topology, self.network, self.kind, self.percent)
 
     def _match(self, topology: Topology) -> Packets:
@@ -251,12 +251,12 @@ class PacketSizeDrop(BridgeRule, OnCluster):
             raise FaultError(f"the rule on {self.network} is still there")
         return {"rule": "gone"}
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # Corosync's members whose big packets are lost form no membership, and nobody reads or writes a disk behind the
         # hole; the questions and answers of clients and fencing devices are small, and so is all that others say, but
         # for who reads and writes files by NFS
         big = ("heartbeat", "storage") if topology.stack.on_corosync else ("storage",)
         if self.network not in topology.networks or topology.networks[self.network].role not in big:
-            return Cost(stopped=frozenset(name for name, service in topology.services.items() if service.client
+            return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.client
                                           and self.network in topology.networks_with("service")))
         return damage.links_lost(topology, damage.links_of(topology, self.network))

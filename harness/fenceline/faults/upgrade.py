@@ -15,7 +15,7 @@ from fenceline.faults.power import Shutdown
 from fenceline.faults.says import Says
 from fenceline.faults.software import start, wait_joined
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -96,8 +96,8 @@ class PackageUpgrade(OnNode):
     # never drawn: it stays upgraded, and the next episode would begin on nodes that are not alike
     drawn: ClassVar[tuple[str, ...]] = ()
 
-    def costs(self, topology: Topology) -> Cost:
-        return damage.machine_left(topology, self.node) if self.package in topology.stack.own_units else Cost()
+    def costs(self, topology: Topology) -> Impact:
+        return damage.machine_left(topology, self.node) if self.package in topology.stack.own_units else Impact()
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({inside("the cluster software", self.node)})

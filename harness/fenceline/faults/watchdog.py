@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.node import InGuest
 from fenceline.faults.says import Says
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.site import Site
@@ -63,9 +63,9 @@ class FenceWatchdogDead(InGuest):
     holds: ClassVar[str] = "the watchdog"
     needs: ClassVar[tuple[str, ...]] = ("watchdog", "guest module softdog")
 
-    def costs(self, topology: Topology) -> Cost:
+    def costs(self, topology: Topology) -> Impact:
         # who sends a pill goes by the time that it takes, not by what came of it: it goes on
-        return Cost()
+        return Impact()
 
     def _timeout(self, cluster: Site, wanted: int = 0) -> int:
         """The timeout that the node's kernel has (s), after ``wanted`` was set; 0 where SBD has no watchdog."""

@@ -18,7 +18,7 @@ from fenceline.judge.host import LITTLE, host_took
 from fenceline.judge.liveness import slowdown
 from fenceline.judge.promise import promise
 from fenceline.model.event import Event
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: A new owner announces itself within this (ns). A VRRP master does it at once (RFC 5798, 6.4.2); IPaddr2 runs send_arp
 #: when it has the address: five announcements, 200 ms apart (arp_count, arp_interval), so that the last is out after
@@ -31,7 +31,7 @@ WITHIN_NS = 2 * SECOND
                 " 2 s (VRRP sends it at once, RFC 5798; all five of IPaddr2 are out after 1 s). Seen on its own "
                 "cable, before any rule of the switch: an announcement that is dropped on its way was made. "
                 "UNKNOWN where the cable was not watched")
-def announces(history: History) -> Finding:
+def announces(history: History) -> CheckResult:
     """Who takes a VIP over from another node, once the cluster is ready, announces it within ``WITHIN_NS``.
 
     Not judged of one that gave it up or stopped before that, or whose cable was out; UNKNOWN where nobody watched its

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from fenceline.core.clock import SECOND
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 
@@ -43,7 +43,7 @@ class Replicas:
             self.told |= {(node, resource): theirs for node in topology.cluster_nodes if node != event.node}
         return before != (self.disks, self.told)
 
-    def unfit(self, topology: Topology, cost: Cost, at_ns: int) -> Cost:
+    def unfit(self, topology: Topology, cost: Impact, at_ns: int) -> Impact:
         """Which nodes can't run what is on their replica at ``at_ns``, while ``cost`` is in force. One that is behind
         though it had the time to catch up is the cluster's own mistake."""
         found = set()
@@ -61,9 +61,9 @@ class Replicas:
                 found |= {(service, node) for service in services}
             if _HALF in said:
                 found |= {(service, node) for service in services}
-        return Cost(unfit_for=frozenset(found))
+        return Impact(unfit_for=frozenset(found))
 
-    def _has_another(self, key: tuple[str, str], cost: Cost) -> bool:
+    def _has_another(self, key: tuple[str, str], cost: Impact) -> bool:
         """Whether the replica ``key`` and another one are there, from which it may catch up."""
         there = {node for node, resource in self.disks if resource == key[1]} - cost.lost - cost.left
         return key[0] in there and len(there) > 1

@@ -18,7 +18,7 @@ from fenceline.judge.demand import cut_off, has_quorum, parts, shaky, together
 from fenceline.judge.faultlog import FaultRecord, fault_records, returned_ns
 from fenceline.judge.history import OFF, History
 from fenceline.judge.noticed import was_noticed
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
 
@@ -64,7 +64,7 @@ class Cause:
         return self.record.title
 
     @property
-    def cost(self) -> Cost:
+    def cost(self) -> Impact:
         """What it takes away."""
         return self.record.cost
 
@@ -203,7 +203,7 @@ class Causes:
         causes = list(self.in_force(ns))
         straining = [cause for cause in causes if cause.cost.unsteady]
         # who else was lost is no matter here: a fault that is over may have its answer yet
-        cost = reduce(or_, (Cost(unheard=cause.cost.unheard, unsteady=cause.cost.unsteady) for cause in causes), Cost())
+        cost = reduce(or_, (Impact(unheard=cause.cost.unheard, unsteady=cause.cost.unsteady) for cause in causes), Impact())
         return straining if straining and node in shaky(self.history.topology, cost) else []
 
     def stranding(self, node: str, ns: int) -> list[Cause]:
@@ -214,14 +214,14 @@ class Causes:
             return []
         away = frozenset(other for other in topology.cluster_nodes if other != node
                          and any(off_ns <= ns < back_ns for off_ns, back_ns in self.away.get(other, ())))
-        cost = self.cost_at(ns) | Cost(lost=away)
+        cost = self.cost_at(ns) | Impact(lost=away)
         pieces = [piece for piece in together(topology, cost) if node in piece]
         is_stranded = pieces and not any(has_quorum(topology, cost, piece) for piece in pieces)
         return list(self.in_force(ns)) if is_stranded else []
 
-    def cost_at(self, ns: int) -> Cost:
+    def cost_at(self, ns: int) -> Impact:
         """What the faults that are a reason at ``ns`` take away together."""
-        return reduce(or_, (cause.cost for cause in self.in_force(ns)), Cost())
+        return reduce(or_, (cause.cost for cause in self.in_force(ns)), Impact())
 
     def in_force(self, ns: int) -> Iterator[Cause]:
         """The faults that are a reason at ``ns``; the latest first."""
@@ -250,7 +250,7 @@ class Causes:
             away = frozenset(node for node, spans in self.away.items() for off_ns, back_ns in spans
                              if off_ns <= begin_ns < back_ns)
             # who is away may be shot for the split that put it there: it hears nobody when it is back either
-            sides = self._sides(cost | Cost(lost=away)) or self._sides(cost)
+            sides = self._sides(cost | Impact(lost=away)) or self._sides(cost)
             number = bisect_right(cuts, begin_ns)
             found.append(Split(f"cut {number}", cuts_now[-1].title, cuts[number - 1], begin_ns,
                                end_ns + self.answer_ns, sides, frozenset(self.history.topology.cluster_nodes)))
@@ -261,7 +261,7 @@ class Causes:
         return any((cause.record.injected_ns or cause.begin_ns) < ns < (cause.record.over_ns or ns + 1)
                    for cause in cutting)
 
-    def _sides(self, cost: Cost) -> tuple[frozenset[str], ...]:
+    def _sides(self, cost: Impact) -> tuple[frozenset[str], ...]:
         """The parts of which one may go on; nothing where the members that are there hear each other."""
         topology = self.history.topology
         apart = cut_off(topology, cost)

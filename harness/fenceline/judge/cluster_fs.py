@@ -10,7 +10,7 @@ from fenceline.judge.ledger import without_records
 from fenceline.judge.losses import Loss, losses, was_member
 from fenceline.judge.promise import promise
 from fenceline.model.event import Event
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: Corosync tells all who listen at the same time; the lock manager of a busy guest may act on it so much later (ns).
 STOPPING_NS = SECOND
@@ -33,7 +33,7 @@ def cluster_fs_losses(history: History) -> list[tuple[str, Loss]]:
                 "before that one was fenced: really off, and its device or the operator said so, or switched on "
                 "again. Judged by the ledger, each of whose records needs a new lock; records sent within 1 s of "
                 "the loss are left out")
-def freeze_until_fenced(history: History) -> Finding:
+def freeze_until_fenced(history: History) -> CheckResult:
     """No record is acknowledged by a node that lost another one before that one was fenced, or switched on again.
 
     Judged by records that needed a lock that nobody held: the ledger sees to that. What was sent within 1 s of the
@@ -86,7 +86,7 @@ def _had_mounted(history: History, mountpoint: str, node: str, loss: Event) -> b
 @promise("same on every node", order=130, safety=True,
          breaks="a shared ledger, read through two nodes, was not the same, or the later reading did not begin "
                 "with the earlier one")
-def same_everywhere(history: History) -> Finding:
+def same_everywhere(history: History) -> CheckResult:
     """What was read of a shared ledger through one node is what was read through the others: the earlier reading is the
     beginning of the later one."""
     tally = Tally("same on every node")

@@ -10,7 +10,7 @@ from functools import lru_cache
 from itertools import combinations
 
 from fenceline.model import damage
-from fenceline.model.cost import Cost, Link
+from fenceline.model.cost import Impact, Link
 from fenceline.model.storage import kinds_in
 from fenceline.model.topology import Topology
 
@@ -20,13 +20,13 @@ Part = frozenset[str]
 def survivable(topology: Topology, off: Collection[str] = (), cut: Collection[str] = (),
                paused: Collection[str] = ()) -> bool:
     """Whether every service of ``topology`` should go on without the nodes that are ``off``, ``cut`` or ``paused``."""
-    cost = Cost()
+    cost = Impact()
     for node in sorted({*off, *cut, *paused}):
         cost |= damage.machine_lost(topology, node)
     return all(obstacle(topology, name, cost) is None for name in topology.services)
 
 
-def obstacle(topology: Topology, service: str, cost: Cost, *, goes_on: bool = False) -> str | None:
+def obstacle(topology: Topology, service: str, cost: Impact, *, goes_on: bool = False) -> str | None:
     """Why ``service`` can't be expected to run, in words; None if it must: then some part of the cluster should. For
     one that ``goes_on`` where it is nobody has to be fenced."""
     if service in cost.stopped:
@@ -44,7 +44,7 @@ def obstacle(topology: Topology, service: str, cost: Cost, *, goes_on: bool = Fa
     return None if None in found else found[0]
 
 
-def _no_quorum(topology: Topology, cost: Cost) -> str:
+def _no_quorum(topology: Topology, cost: Impact) -> str:
     """What is missed where no part has quorum: whoever is out, or else the members that are apart."""
     missed = set(topology.cluster_nodes) - _alive(topology, cost) or set(cut_off(topology, cost))
     device, alive = topology.stack.quorum.device, _alive(topology, cost)
@@ -55,7 +55,7 @@ def _no_quorum(topology: Topology, cost: Cost) -> str:
     return f"no quorum {' '.join(words)}"
 
 
-def _obstacle_in(topology: Topology, service: str, cost: Cost, part: Part, goes_on: bool) -> str | None:
+def _obstacle_in(topology: Topology, service: str, cost: Impact, part: Part, goes_on: bool) -> str | None:
     """Why ``part`` of the cluster, which has quorum, can't be expected to run ``service``."""
     stuck = None if goes_on else _stuck(topology, cost, part)
     if stuck:
@@ -74,14 +74,14 @@ def _obstacle_in(topology: Topology, service: str, cost: Cost, part: Part, goes_
     return None
 
 
-def _fit(topology: Topology, service: str, cost: Cost, part: Part) -> frozenset[str]:
+def _fit(topology: Topology, service: str, cost: Impact, part: Part) -> frozenset[str]:
     """The nodes that ``part`` of the cluster can run ``service`` on."""
     serving = {*part, *topology.nodes_with("remote")} - cost.lost - cost.left - cost.unfit
     return frozenset(node for node in topology.preferred_nodes(service)
                      if node in serving and (service, node) not in cost.unfit_for)
 
 
-def _stuck(topology: Topology, cost: Cost, part: Part) -> str | None:
+def _stuck(topology: Topology, cost: Impact, part: Part) -> str | None:
     """Why ``part`` can't make the others safe."""
     if topology.fencing.method == "none":
         return None
@@ -94,7 +94,7 @@ def _stuck(topology: Topology, cost: Cost, part: Part) -> str | None:
     return None
 
 
-def unfenceable(topology: Topology, cost: Cost) -> frozenset[str]:
+def unfenceable(topology: Topology, cost: Impact) -> frozenset[str]:
     """Who can't be fenced: in each of its levels some device is out, or most disks with pills are gone."""
     beyond = (node for node, _ in cost.devices_out if all(
         any((node, device) in cost.devices_out for device in level) for level in topology.fencing.levels_of(node)))
@@ -104,7 +104,7 @@ def unfenceable(topology: Topology, cost: Cost) -> frozenset[str]:
 # -- parts ---------------------------------------------------------------------------------------------------
 
 
-def parts(topology: Topology, cost: Cost) -> tuple[Part, ...]:
+def parts(topology: Topology, cost: Impact) -> tuple[Part, ...]:
     """The parts of the cluster of which one should go on: of those in which everybody hears everybody the largest that
     have quorum. More than one where they are equal; none where none has quorum."""
     whole = sorted(together(topology, cost), key=lambda part: (-len(part), sorted(part)))
@@ -112,7 +112,7 @@ def parts(topology: Topology, cost: Cost) -> tuple[Part, ...]:
     return tuple(part for part in quorate if len(part) == len(quorate[0]))
 
 
-def cut_off(topology: Topology, cost: Cost) -> frozenset[str]:
+def cut_off(topology: Topology, cost: Impact) -> frozenset[str]:
     """The members that are in no part that should go on, or of which another one could go on as well: whom a split
     makes a legitimate victim of fencing. Nobody where the cluster is in one piece."""
     pieces = together(topology, cost)
@@ -121,20 +121,20 @@ def cut_off(topology: Topology, cost: Cost) -> frozenset[str]:
     return frozenset(node for part in chosen for node in alive - part)
 
 
-def shaky(topology: Topology, cost: Cost) -> frozenset[str]:
+def shaky(topology: Topology, cost: Impact) -> frozenset[str]:
     """The members that hear another one so badly, whichever way, that one of the two may be taken for dead."""
     bad = cost.unheard | cost.unsteady
     return frozenset(node for part in together(topology, cost) for pair in combinations(sorted(part), 2)
                      if not _hear_each_other(bad, topology, *pair) for node in pair)
 
 
-def legitimate_victims(topology: Topology, cost: Cost) -> frozenset[str]:
+def legitimate_victims(topology: Topology, cost: Impact) -> frozenset[str]:
     """Who may rightly be fenced while all that costs ``cost`` is in force."""
     nodes = frozenset(topology.service_nodes)
     return cut_off(topology, cost) | shaky(topology, cost) | (nodes & (cost.lost | cost.victims))
 
 
-def has_quorum(topology: Topology, cost: Cost, part: Part) -> bool:
+def has_quorum(topology: Topology, cost: Impact, part: Part) -> bool:
     """Whether the members of ``part`` have quorum together."""
     quorum = topology.stack.quorum
     if not part:
@@ -157,7 +157,7 @@ def _tie_breaker(topology: Topology) -> str | None:
     return {"lowest": nodes[0], "highest": nodes[-1]}.get(wanted, wanted)
 
 
-def _has_device(topology: Topology, cost: Cost, node: str) -> bool:
+def _has_device(topology: Topology, cost: Impact, node: str) -> bool:
     """Whether ``node`` hears the quorum device."""
     device = topology.stack.quorum.device
     return not cost.quorum_device and device not in cost.lost | cost.left and not any(
@@ -165,11 +165,11 @@ def _has_device(topology: Topology, cost: Cost, node: str) -> bool:
         for network in topology.networks_with("management"))
 
 
-def _alive(topology: Topology, cost: Cost) -> frozenset[str]:
+def _alive(topology: Topology, cost: Impact) -> frozenset[str]:
     return frozenset(topology.cluster_nodes) - cost.lost - cost.left
 
 
-def together(topology: Topology, cost: Cost) -> tuple[Part, ...]:
+def together(topology: Topology, cost: Impact) -> tuple[Part, ...]:
     """The sets of members in which everybody hears everybody, none of which is in another one."""
     alive = _alive(topology, cost)
     apart = frozenset(pair for pair in combinations(sorted(alive), 2)
@@ -195,7 +195,7 @@ def _cliques(nodes: Part, apart: frozenset[tuple[str, str]]) -> tuple[Part, ...]
 # -- what may be interrupted -----------------------------------------------------------------------------------
 
 
-def hits(topology: Topology, service: str, node: str, cost: Cost, victims: Collection[str] = (), *,
+def hits(topology: Topology, service: str, node: str, cost: Impact, victims: Collection[str] = (), *,
          in_place: bool = False) -> bool:
     """Whether ``cost`` gives reason to interrupt ``service``, or to move it, while it is on ``node``; ``victims`` are
     those whom it makes legitimate targets of fencing. Whether to restart it ``in_place``: who depends on it may have it

@@ -14,7 +14,7 @@ from fenceline.judge.orders import left_undone
 from fenceline.judge.requests import requests_of, stalls
 from fenceline.judge.starving import not_run
 from fenceline.model.event import left_by_itself
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: For so long (ns) the client may be kept from asking, whatever the budgets ...
 STALL_NS = SECOND
@@ -31,7 +31,7 @@ AFTERLIFE_NS = SECOND
 SILENCE_NS = 10 * SECOND
 
 
-def evidence(history: History) -> Finding:
+def evidence(history: History) -> CheckResult:
     """The log is usable: nothing of the harness broke, the cluster was ready, every fault took effect (of those that
     chaos drew, at least one), so did what a topology's ``rc_local`` plants, clients asked without a pause and every
     member's agent was heard."""

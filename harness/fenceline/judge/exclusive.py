@@ -13,7 +13,7 @@ from fenceline.judge.requests import DIRECT, ROUTED, requests_of
 from fenceline.judge.reservations import usable
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: How long (ns) after "done" the machine may at most be seen to stop: the two are stamped by different threads.
 BMC_TOLERANCE_NS = SECOND
@@ -25,7 +25,7 @@ CUTTING = frozenset({"off", "cycle", "reset"})
 @promise("single mount", order=10, safety=True, says="the file system was never mounted on two nodes",
          breaks="a file system that is not a cluster file system was mounted on two nodes at one instant (a "
                 "paused node still holds its mounts)")
-def single_mount(history: History) -> Finding:
+def single_mount(history: History) -> CheckResult:
     """A file system that is not a cluster file system is mounted on at most one node at any instant.
 
     A paused node keeps its mounts: it will write on when it is resumed. One whose key was taken from the disk will not.
@@ -47,7 +47,7 @@ def single_mount(history: History) -> Finding:
                 "both may have it for `advert_interval` while it is preempted: the one that takes it says so in "
                 "an advert, and the other lets go on hearing that; or both took it at once, as directors that "
                 "boot together do, and one gives in on the other's first advert")
-def single_vip_owner(history: History) -> Finding:
+def single_vip_owner(history: History) -> CheckResult:
     """A VIP is configured on at most one executing node, and claimed on the wire by one owner after the other."""
     tally = Tally("single VIP owner")
     for key, intervals in history.held("address"):
@@ -67,7 +67,7 @@ def single_vip_owner(history: History) -> Finding:
          breaks="a node took over a mount, VIP or daemon that another had not released and had not yet stopped "
                 "executing; or a fencing device said \"off\" and the machine went on, or it cut another node's power; "
                 "or a node's power supplies were switched off and on one after the other, never all at once")
-def fence_before_takeover(history: History) -> Finding:
+def fence_before_takeover(history: History) -> CheckResult:
     """What a node did not release starts elsewhere only after that node stopped executing, or was kept off its disk.
 
     Paused is not stopped. And a fencing device that says "off" must have cut the power, and that of its own node; of a

@@ -8,10 +8,10 @@ from fenceline.judge.evidence import evidence
 from fenceline.judge.findings import Tally, as_dict
 from fenceline.judge.history import History
 from fenceline.judge.promise import PROMISES, promises
-from fenceline.model.verdict import BROKEN_AS_EXPECTED, Finding, Verdict
+from fenceline.model.verdict import BROKEN_AS_EXPECTED, CheckResult, Verdict
 
 
-def check(name: str, history: History) -> Finding:
+def check(name: str, history: History) -> CheckResult:
     """What the promise ``name``, or the evidence, came to, expected breaks taken into account.
 
     Raises:
@@ -21,7 +21,7 @@ def check(name: str, history: History) -> Finding:
     return expected(judged(history), history)
 
 
-def expected(finding: Finding, history: History) -> Finding:
+def expected(finding: CheckResult, history: History) -> CheckResult:
     """``finding`` as the scenario's ``expect`` events turn it: an expected break that came is PASS, one that did
     not come is FAIL, unless it only may. What is undecided stays so, also where a step was left open and so ended the
     scenario before the break could come; and evidence can't be expected to be missing."""
@@ -42,7 +42,7 @@ def expected(finding: Finding, history: History) -> Finding:
     return finding
 
 
-def _with_expectations(finding: Finding, history: History) -> Finding:
+def _with_expectations(finding: CheckResult, history: History) -> CheckResult:
     """A scenario that expects something which does not exist would never be disappointed: INVALID."""
     tally = Tally("evidence")
     for event in history.kinds("expect"):

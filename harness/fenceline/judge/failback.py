@@ -19,9 +19,9 @@ from fenceline.judge.liveness import slowdown
 from fenceline.judge.promise import promise
 from fenceline.judge.stints import interruptions, owner
 from fenceline.judge.told import left_alone, told_problems
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding
+from fenceline.model.verdict import CheckResult
 
 #: A cluster in which nothing is missing any more begins with it at once; so much (s) is left to a busy one.
 _WITHIN_S = 30.0
@@ -44,7 +44,7 @@ class Stay:
          breaks="a service whose failover domain says `failback: true` was still on another node than the one that it "
                 "prefers, half a minute (and `preempt_delay`) after the cluster was whole again, at the end or between "
                 "two faults (as it told itself); not where other services have a say in where it runs")
-def goes_back(history: History) -> Finding:
+def goes_back(history: History) -> CheckResult:
     """Once the faults are healed, nothing has failed and every member is there, a service with ``failback: true`` goes
     back to the node that it prefers."""
     tally = Tally("failback", outsiders(history))
@@ -102,7 +102,7 @@ def _whole_times(history: History) -> list[tuple[int, int]]:
                     and not told_problems(history.topology, event.data)
                     and not left_alone(history.topology, event.data))
         if not is_whole and since_ns is not None:
-            if all(now.cost == Cost() for _, now in in_force(when, since_ns, event.t_ns)):
+            if all(now.cost == Impact() for _, now in in_force(when, since_ns, event.t_ns)):
                 found.append((since_ns, event.t_ns))
             since_ns = None
         elif is_whole and since_ns is None and first_ns is not None and event.t_ns > first_ns:

@@ -15,7 +15,7 @@ from fenceline.judge.history import History
 from fenceline.judge.noticed import unmissed
 from fenceline.judge.oldlogs import old_cost, once_unsaid
 from fenceline.judge.remotes import spared
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.damage import pills_lost
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Service, Topology
@@ -30,7 +30,7 @@ class FaultRecord:
     targets: tuple[str, ...]
     params: dict[str, Any]
     begin: Event
-    cost: Cost = Cost()
+    cost: Impact = Impact()
     injected_ns: int | None = None
     confirmed_ns: int | None = None
     healed_ns: int | None = None
@@ -89,15 +89,15 @@ def _records(history: History) -> tuple[FaultRecord, ...]:
                          | _left_unmanaged(history, record, records)) for record in records)
 
 
-def _last_pill(history: History, record: FaultRecord, records: list[FaultRecord]) -> Cost:
+def _last_pill(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
     """Of the disks with SBD's pills one after the other may be lost: the one that leaves too few costs that."""
     if not record.cost.pills:
-        return Cost()
+        return Impact()
     gone = record.cost.pills.union(*(one.cost.pills for one in records if one.is_in_force(record.begin.t_ns)))
     return pills_lost(history.topology, gone)
 
 
-def _left_unmanaged(history: History, record: FaultRecord, records: list[FaultRecord]) -> Cost:
+def _left_unmanaged(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
     """A member that leaves by ``record`` while the cluster may stop nothing on it leaves running what it has. For a
     cluster file system the others' lock manager fences it at once; for all else the cluster does, if that is managed
     again before the member is back ("is thought to be active there")."""
@@ -112,7 +112,7 @@ def _left_unmanaged(history: History, record: FaultRecord, records: list[FaultRe
             if has_locks or (kept and told.over_ns is not None and record.is_in_force(told.over_ns)
                              and not _is_fenced(history, node, begin_ns, told.over_ns - _HEALING_NS)):
                 victims.add(node)
-    return Cost(victims=frozenset(victims))
+    return Impact(victims=frozenset(victims))
 
 
 def _ended(history: History, record: FaultRecord) -> FaultRecord:
@@ -120,12 +120,12 @@ def _ended(history: History, record: FaultRecord) -> FaultRecord:
     over_ns = _over(history, record)
     borne_ns = float(record.begin.data.get("borne_s", 0.0)) * SECOND
     is_borne = (over_ns or history.log_end_ns) - record.begin.t_ns < borne_ns
-    cost = Cost() if is_borne else spared(history, record.cost, record.begin.t_ns, over_ns or history.log_end_ns)
+    cost = Impact() if is_borne else spared(history, record.cost, record.begin.t_ns, over_ns or history.log_end_ns)
     cost = unmissed(history, cost, record.begin.t_ns, record.injected_ns, over_ns)
     return replace(record, over_ns=over_ns, cost=_slowed(history, cost, record.begin.t_ns, over_ns))
 
 
-def _slowed(history: History, cost: Cost, begin_ns: int, over_ns: int | None) -> Cost:
+def _slowed(history: History, cost: Impact, begin_ns: int, over_ns: int | None) -> Impact:
     """``cost`` with the time that slow fencing devices took, if one of them had anything to do meanwhile."""
     seconds = max((seconds for node, seconds in cost.fencing_slower
                    if _is_fenced(history, node, begin_ns, history.log_end_ns if over_ns is None else
@@ -166,10 +166,10 @@ def returned_ns(history: History, node: str, since_ns: int) -> int | None:
                  if event.node == node and event.t_ns > on_ns and (not is_member or event.data["quorate"])), None)
 
 
-def _cost(begin: Event, topology: Topology) -> Cost:
+def _cost(begin: Event, topology: Topology) -> Impact:
     name, targets = str(begin.data.get("fault")), begin.data.get("targets") or ()
     if "cost" in begin.data:
-        return Cost.of(begin.data["cost"]) | once_unsaid(name, targets)
+        return Impact.of(begin.data["cost"]) | once_unsaid(name, targets)
     return old_cost(topology, name, targets, begin.data.get("params") or {})
 
 

@@ -20,7 +20,7 @@ from fenceline.judge.noticed import was_noticed
 from fenceline.judge.promise import promise
 from fenceline.judge.starving import not_run
 from fenceline.model.event import Event, left_by_itself
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: Members that lose each other more often than this, on average, can't be told from a loop.
 _MANY = 100.0
@@ -72,7 +72,7 @@ def _asked(history: History, cut: Event) -> Event | None:
 @promise("fenced only for cause", order=150,
          breaks="after the first fault, somebody was fenced (or a fencing device asked to) whom no fault in force"
                 " made a legitimate victim; or rebooted or shut down from inside without one")
-def fenced_only_for_cause(history: History) -> Finding:
+def fenced_only_for_cause(history: History) -> CheckResult:
     """From the first fault on, nobody is fenced whom no fault in force, or healed just before, made a legitimate
     victim; no fencing device is asked to, and nobody reboots or shuts down by itself. UNKNOWN where the host itself had
     made it look like one.
@@ -149,7 +149,7 @@ def _why_not(causes: Causes, node: str, ns: int) -> str:
 @promise("one fault, one fencing", order=160,
          breaks="somebody was fenced twice for one fault, or who had survived the fencing of a split was fenced "
                 "over it; or a node that had been off for a fault rebooted or shut down by itself once more")
-def one_fault_one_fencing(history: History) -> Finding:
+def one_fault_one_fencing(history: History) -> CheckResult:
     """Nobody is fenced again without a fault that began since, and who survived the fencing of a split is not fenced
     over it.
 

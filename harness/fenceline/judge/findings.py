@@ -9,7 +9,7 @@ from typing import Any
 from fenceline.core.clock import SECOND
 from fenceline.judge.history import Edge, Ended, Interval
 from fenceline.model.event import Event
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: One agent's report is normally pushed within this (ns) ...
 TRUSTED_LATE_NS = SECOND // 2
@@ -95,12 +95,12 @@ class Tally:
             return
         self._met.append((self.ORDER.index(verdict), at_ns, reason, events))
 
-    def finding(self, otherwise: str) -> Finding:
+    def finding(self, otherwise: str) -> CheckResult:
         """What it came to; PASS with the reason ``otherwise`` if nothing was met."""
         if not self._met:
-            return Finding(self.check, Verdict.PASS, otherwise)
+            return CheckResult(self.check, Verdict.PASS, otherwise)
         worst = max(item[0] for item in self._met)
         those = sorted((item for item in self._met if item[0] == worst), key=lambda item: item[1])
         more = f" (and {len(those) - 3} more)" if len(those) > 3 else ""
-        return Finding(self.check, self.ORDER[worst], "; ".join(item[2] for item in those[:3]) + more,
+        return CheckResult(self.check, self.ORDER[worst], "; ".join(item[2] for item in those[:3]) + more,
                        those[0][1], evidence(event for item in those for event in item[3]))

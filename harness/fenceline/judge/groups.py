@@ -11,7 +11,7 @@ from fenceline.judge.causes import outsiders
 from fenceline.judge.findings import TRUSTED_LATE_NS, Tally
 from fenceline.judge.history import History, Interval, Key, action, part_keys
 from fenceline.judge.promise import promise
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: Parts of a group that are on two nodes for so long (ns) are not merely seen at different moments.
 APART_NS = SECOND
@@ -19,7 +19,7 @@ APART_NS = SECOND
 
 @promise("start order", order=90,
          breaks="on one node a part of a group started before an earlier part that was started there afterwards")
-def start_order(history: History) -> Finding:
+def start_order(history: History) -> CheckResult:
     """On no node does a part of a group start before an earlier part of it that is started there afterwards.
 
     A part that is mended in place while later ones run was there when those started, and is no violation.
@@ -56,7 +56,7 @@ def _judge_order(history: History, tally: Tally, service: str, late: Interval, n
 
 @promise("group together", order=100,
          breaks="for a second or more one node had only one part of a group and another only another")
-def group_together(history: History) -> Finding:
+def group_together(history: History) -> CheckResult:
     """The parts of a group are on one node: never does one node have only the one, and another only the other."""
     tally = Tally("group together", outsiders(history))
     judged = []

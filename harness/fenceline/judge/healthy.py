@@ -9,14 +9,14 @@ from fenceline.judge.history import History, action
 from fenceline.judge.promise import promise
 from fenceline.judge.starving import not_run
 from fenceline.model.event import Event, left_by_itself
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 @promise("healthy cluster fences nobody", order=140,
          breaks="a fence before the first fault, also while the cluster forms; once it is ready, a reboot or shutdown "
                 "that the guest made itself, or a move. (By hand, on a cluster of `fenceline up`, that is the fault "
                 "`by-hand` in the log)")
-def healthy_cluster_fences_nobody(history: History) -> Finding:
+def healthy_cluster_fences_nobody(history: History) -> CheckResult:
     """Between ready and the first fault (administrative ones count as faults) nothing is fenced, no node reboots and
     nothing moves. UNKNOWN where the host had just kept a member from running for longer than the others wait for it.
 

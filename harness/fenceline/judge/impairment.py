@@ -14,7 +14,7 @@ from fenceline.judge.exclusive import CUTTING
 from fenceline.judge.faultlog import FaultRecord, fault_records
 from fenceline.judge.history import History
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
 
@@ -24,12 +24,12 @@ class Impairment:
     """What is out of play at one time: the ``cost`` of all ``faults`` in force (their titles), and of the machines that
     are off, together."""
 
-    cost: Cost = Cost()
+    cost: Impact = Impact()
     #: Who may rightly be fenced now.
     victims: frozenset[str] = frozenset()
     faults: tuple[str, ...] = ()
     #: Of the cost, what is not the doing of those who told the cluster to leave something alone.
-    befell: Cost = Cost()
+    befell: Impact = Impact()
 
 
 def fencing_within_s(topology: Topology) -> float:
@@ -97,7 +97,7 @@ class _Play:
             self.anew[node] = seen
         return node in self.anew
 
-    def _waiting_for_all(self, cost: Cost) -> frozenset[str]:
+    def _waiting_for_all(self, cost: Impact) -> frozenset[str]:
         """Who has started anew and counts for nothing: by ``wait_for_all`` it waits for members that ``cost`` keeps
         away, and for no others."""
         members = frozenset(self.topology.cluster_nodes)
@@ -159,16 +159,16 @@ class _Play:
 
     def look(self, at_ns: int) -> Impairment:
         """What is out of play from ``at_ns`` on."""
-        cost = befell = Cost()
+        cost = befell = Impact()
         for record in self.active.values():
             well = {node for fault, node in self.back if fault == record.id}
             own = replace(record.cost, lost=record.cost.lost - well, left=record.cost.left - well)
             cost |= own
-            befell |= Cost() if own.unmanaged or own.unmanaged_on else own
+            befell |= Impact() if own.unmanaged or own.unmanaged_on else own
         for node in sorted(self.away | set(self.paused)):
             cost |= damage.machine_lost(self.topology, node)
             befell |= damage.machine_lost(self.topology, node)
-        follows = self.replicas.unfit(self.topology, cost, at_ns) | Cost(left=self._waiting_for_all(cost))
+        follows = self.replicas.unfit(self.topology, cost, at_ns) | Impact(left=self._waiting_for_all(cost))
         cost, befell = cost | follows, befell | follows
         split, victims = cut_off(self.topology, cost), legitimate_victims(self.topology, cost)
         self._remember(self.now.victims - victims, at_ns)

@@ -7,13 +7,13 @@ from fenceline.judge.findings import Tally, overlap
 from fenceline.judge.history import History
 from fenceline.judge.promise import promise
 from fenceline.judge.reservations import usable
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 @promise("one instance", order=50, safety=True, says="no daemon ran on two nodes",
          breaks="the port of a group's daemon was open on two executing nodes. Not of a service that is active on"
                 " all nodes, nor under keepalived, which moves the address alone")
-def one_instance(history: History) -> Finding:
+def one_instance(history: History) -> CheckResult:
     """The port of a group's daemon is open on at most one executing node of the cluster.
 
     Not of a service that is active on all nodes, nor of one whose stack moves the address alone and runs the daemon

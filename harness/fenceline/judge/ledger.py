@@ -11,7 +11,7 @@ from fenceline.judge.history import OFF, History
 from fenceline.judge.promise import promise
 from fenceline.judge.replicas import allowance
 from fenceline.model.event import Event
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: What was given to a machine's card before it stopped may still be answered by what it did before: none, but stamps of
 #: two threads differ by so much (ns).
@@ -23,7 +23,7 @@ ROUND_NS = 60 * SECOND
 @promise("no lost acknowledgement", order=80, safety=True,
          breaks="a record that the ledger service or the database acknowledged was not there afterwards, exactly "
                 "once and in order")
-def no_lost_acknowledgement(history: History) -> Finding:
+def no_lost_acknowledgement(history: History) -> CheckResult:
     """Every record that was acknowledged before the ledger was read is in it exactly once and in order, no record is in
     it twice or was never written, and none that a node wrote is younger than that node's fencing.
 

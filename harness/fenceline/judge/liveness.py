@@ -26,9 +26,9 @@ from fenceline.judge.promise import promise
 from fenceline.judge.requests import LONG_GAP_NS, served
 from fenceline.judge.stints import began, interruptions, parts, was_interrupted
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Outage, Verdict
 
 #: A service whose last answer is older than this (ns) at the end is not known to answer.
 _FRESH_NS = 2 * SECOND
@@ -43,7 +43,7 @@ BEYOND_NS = SECOND // 2
                 "they came of. So is it where a service answered, and acknowledged none of the records that it was "
                 "sent. It is away, too, while no node has all its parts, whether clients ask for those or not, and so "
                 "is, for some, one that fails a part of what it is asked all the time")
-def liveness(history: History) -> Finding:
+def liveness(history: History) -> CheckResult:
     """Every outage was within its service's ``failover_budget``, and what the faults in force then say that things take
     longer, and so was every time without an acknowledged record; and every service answered at the end. Unless too
     little was left to run it (then it is not demanded, and the reason says so), or the scenario expects the outage,
@@ -203,7 +203,7 @@ def _judge_stretch(history: History, tally: Tally, outage: Outage, begin_ns: int
 def _judge_together(history: History, tally: Tally, mine: list[Outage], when: list[tuple[int, Impairment]]) -> None:
     """Several outages of a service in the wake of one fault are one loss for its clients, each within the budget or
     not."""
-    harmless = {record.id for record in fault_records(history) if record.cost == Cost()}
+    harmless = {record.id for record in fault_records(history) if record.cost == Impact()}
     begun = sorted({event.t_ns for event in history.kinds("fault.begin", "fault.healed")
                     if str(event.data.get("id")) not in harmless})
     incidents: dict[int, list[Outage]] = defaultdict(list)

@@ -13,7 +13,7 @@ from fenceline.judge.faultlog import fault_records
 from fenceline.judge.history import OFF, History
 from fenceline.judge.impairment import impairments, stretches
 from fenceline.judge.remotes import is_fenced_and_not_back
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 
 #: How the power may have gone off before, or after, whoever cut it said so (ns): stamps of two threads.
@@ -91,7 +91,7 @@ def lost_remotes(history: History) -> Iterator[Loss]:
             yield from (Loss(member, remote, seen, fenced_ns, back_ns) for member in topology.cluster_nodes)
 
 
-def _is_unreached(remote: str, cost: Cost) -> bool:
+def _is_unreached(remote: str, cost: Impact) -> bool:
     """Whether ``remote`` is lost, or cut off from all members: then it is unfit, and may be fenced."""
     return remote in cost.lost | (cost.victims & cost.unfit)
 

@@ -20,10 +20,10 @@ from fenceline.judge.promise import promise
 from fenceline.judge.starving import not_run
 from fenceline.judge.stints import Interruption, Lost, interruptions, parts, restarts
 from fenceline.model import damage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 @dataclass(slots=True)
@@ -38,7 +38,7 @@ class _Used:
 @promise("moved only for cause", order=170,
          breaks="a service was moved, restarted or stopped without a fault that is a reason for it, or once more "
                 "for a fault that had interrupted it already")
-def moved_only_for_cause(history: History) -> Finding:
+def moved_only_for_cause(history: History) -> CheckResult:
     """Once the cluster is ready, no service is moved, restarted or stopped without a fault that is a reason for it, and
     none twice for one: it may be mended in place once where a fault hits its node, and leave that node once.
 
@@ -287,7 +287,7 @@ def _was_put_off(causes: Causes, sharing: frozenset[str], cause: Cause, ns: int)
         and told.record.over_ns is not None and told.record.over_ns <= ns <= told.until_ns for told in causes.faults)
 
 
-def _fails_checks(topology: Topology, sharing: frozenset[str], node: str, cost: Cost, *, in_place: bool) -> bool:
+def _fails_checks(topology: Topology, sharing: frozenset[str], node: str, cost: Impact, *, in_place: bool) -> bool:
     """Whether checks on ``node`` may hang under ``cost``: not where the node itself was out, and they with it; nor
     for a service network that is cut, or standby, of which they notice nothing."""
     elsewhere = replace(cost, lost=cost.lost - {node}, left=cost.left - {node}, unfit=cost.unfit - {node})

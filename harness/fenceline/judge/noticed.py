@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.history import History
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.damage import patience_s
 
 
@@ -29,7 +29,7 @@ def was_noticed(history: History, node: str, cut_ns: int, ns: int) -> bool:
     return False
 
 
-def unmissed(history: History, cost: Cost, begin_ns: int, injected_ns: int | None, over_ns: int | None) -> Cost:
+def unmissed(history: History, cost: Impact, begin_ns: int, injected_ns: int | None, over_ns: int | None) -> Impact:
     """``cost``, of a fault from ``begin_ns`` to ``over_ns``, without the members that it let stand still for so short
     that nobody missed them: they went on as they were, and the others had nothing to answer. Who stood still by another
     fault may have any other reason to be missed."""

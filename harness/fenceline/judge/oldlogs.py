@@ -12,15 +12,15 @@ from operator import or_
 from typing import Any
 
 from fenceline.model import damage, packetdamage
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.fencing import IPMI
 from fenceline.model.storage import STORAGE
 from fenceline.model.topology import Topology
 
-Say = Callable[[Topology, Mapping[str, Any]], Cost]
+Say = Callable[[Topology, Mapping[str, Any]], Impact]
 
 
-def old_cost(topology: Topology, name: str, targets: Iterable[str], params: Mapping[str, Any]) -> Cost:
+def old_cost(topology: Topology, name: str, targets: Iterable[str], params: Mapping[str, Any]) -> Impact:
     """What the fault ``name`` with ``params`` costs. One that nobody knows any more, or whose parameters are not those
     it had, costs its ``targets``, and nothing where it had none."""
     targets = list(targets)
@@ -29,21 +29,21 @@ def old_cost(topology: Topology, name: str, targets: Iterable[str], params: Mapp
     return _all(damage.machine_lost(topology, node) for node in targets)
 
 
-def once_unsaid(name: str, targets: Iterable[str]) -> Cost:
+def once_unsaid(name: str, targets: Iterable[str]) -> Impact:
     """What the fault ``name`` did not say yet in the first logs that carry costs; it says the same itself now."""
-    return Cost(said_off=frozenset(targets)) if name == "manual-fencing" else Cost()
+    return Impact(said_off=frozenset(targets)) if name == "manual-fencing" else Impact()
 
 
-def _all(costs: Iterable[Cost]) -> Cost:
-    return reduce(or_, costs, Cost())
+def _all(costs: Iterable[Impact]) -> Impact:
+    return reduce(or_, costs, Impact())
 
 
-def _links(topology: Topology, networks: Iterable[str], pairs: Iterable[tuple[str, str]]) -> Cost:
+def _links(topology: Topology, networks: Iterable[str], pairs: Iterable[tuple[str, str]]) -> Impact:
     pairs = list(pairs)
     return damage.links_lost(topology, frozenset((network, *pair) for network in networks for pair in pairs))
 
 
-def _partition(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _partition(topology: Topology, params: Mapping[str, Any]) -> Impact:
     # the oldest logs don't say in which networks: in those of the heartbeats
     groups = params.get("groups") or ()
     networks = params.get("networks") or damage.heartbeats(topology)
@@ -51,13 +51,13 @@ def _partition(topology: Topology, params: Mapping[str, Any]) -> Cost:
                                        for a in one for b in other))
 
 
-def _bridge(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _bridge(topology: Topology, params: Mapping[str, Any]) -> Impact:
     others = [node for node in topology.cluster_nodes if node != params.get("node")]
     middle = len(others) // 2
     return _partition(topology, {"networks": params.get("networks"), "groups": [others[:middle], others[middle:]]})
 
 
-def _ring(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _ring(topology: Topology, params: Mapping[str, Any]) -> Impact:
     nodes = topology.cluster_nodes
     count = len(nodes)
     reach = count // 2
@@ -66,93 +66,93 @@ def _ring(topology: Topology, params: Mapping[str, Any]) -> Cost:
     return _links(topology, params.get("networks") or damage.heartbeats(topology), far if count > 3 else ())
 
 
-def _stopped_of(topology: Topology, kind: str) -> Cost:
+def _stopped_of(topology: Topology, kind: str) -> Impact:
     if kind == "nfs":
         return damage.storage_out(topology, damage.services_of(topology, topology.storage.nfs.server)
                                   if topology.storage.nfs else frozenset())
     iscsi = topology.storage.iscsi
     if iscsi is None:
-        return Cost()
+        return Impact()
     return damage.storage_out(topology, damage.services_of(topology, iscsi.target)) | damage.pills_lost(
         topology, [lun.name for lun in iscsi.luns])
 
 
-def _nfs_restart(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _nfs_restart(topology: Topology, params: Mapping[str, Any]) -> Impact:
     own = topology.storage.nfs
     if own is None:
-        return Cost()
-    return Cost(slower_s=params.get("seconds", 0.0) + own.grace, disturbed=damage.services_of(topology, own.server))
+        return Impact()
+    return Impact(slower_s=params.get("seconds", 0.0) + own.grace, disturbed=damage.services_of(topology, own.server))
 
 
-def _session_reset(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _session_reset(topology: Topology, params: Mapping[str, Any]) -> Impact:
     iscsi = topology.storage.iscsi
     own = damage.services_of(topology, iscsi.target) if iscsi else frozenset()
-    return Cost(disturbed=own, slower_s=5.0 if own else 0.0)
+    return Impact(disturbed=own, slower_s=5.0 if own else 0.0)
 
 
-def _near_quorum(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _near_quorum(topology: Topology, params: Mapping[str, Any]) -> Impact:
     # who was stopped is not in the log: anybody may have been
-    return Cost(left=frozenset(topology.cluster_nodes))
+    return Impact(left=frozenset(topology.cluster_nodes))
 
 
-def _property(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _property(topology: Topology, params: Mapping[str, Any]) -> Impact:
     return damage.property_set(topology, params.get("key"), params.get("value"))
 
 
-def _disk_full(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _disk_full(topology: Topology, params: Mapping[str, Any]) -> Impact:
     if params.get("disk", "logs") == "logs":
         return damage.victim(topology, params["node"])
-    return Cost(stopped=frozenset(name for name, service in topology.services.items() if service.filesystem))
+    return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.filesystem))
 
 
-def _without_replica(topology: Topology, params: Mapping[str, Any]) -> Cost:
-    return Cost(unfit_for=frozenset((service, params["node"])
+def _without_replica(topology: Topology, params: Mapping[str, Any]) -> Impact:
+    return Impact(unfit_for=frozenset((service, params["node"])
                                     for service in damage.services_on(topology, params["resource"])))
 
 
-def _nothing(topology: Topology, params: Mapping[str, Any]) -> Cost:
-    return Cost()
+def _nothing(topology: Topology, params: Mapping[str, Any]) -> Impact:
+    return Impact()
 
 
-def _lost(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _lost(topology: Topology, params: Mapping[str, Any]) -> Impact:
     return damage.machine_lost(topology, params["node"])
 
 
-def _left(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _left(topology: Topology, params: Mapping[str, Any]) -> Impact:
     return damage.machine_left(topology, params["node"])
 
 
-def _exhausted(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _exhausted(topology: Topology, params: Mapping[str, Any]) -> Impact:
     return damage.exhausted(topology, params["node"])
 
 
-def _victim(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _victim(topology: Topology, params: Mapping[str, Any]) -> Impact:
     return damage.victim(topology, params["node"])
 
 
-def _daemon(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _daemon(topology: Topology, params: Mapping[str, Any]) -> Impact:
     return damage.daemon_out(topology, params["node"], params["daemon"])
 
 
-def _cut(topology: Topology, params: Mapping[str, Any]) -> Cost:
+def _cut(topology: Topology, params: Mapping[str, Any]) -> Impact:
     return damage.cables_cut(topology, params["node"], params["networks"])
 
 
-def _late(topology: Topology, params: Mapping[str, Any], seconds: float) -> Cost:
+def _late(topology: Topology, params: Mapping[str, Any], seconds: float) -> Impact:
     return packetdamage.packets_late(topology, params["network"], params["node"], seconds)
 
 
-def _drop(topology: Topology, params: Mapping[str, Any], **more: Any) -> Cost:
+def _drop(topology: Topology, params: Mapping[str, Any], **more: Any) -> Impact:
     return packetdamage.packets_lost(topology, params["network"], float(params.get("percent", 100)), **more)
 
 
 _SAY: dict[str, Say] = {
     "awaited": _nothing,
-    "ban": lambda t, p: Cost(unfit_for=frozenset({(p["service"], p["node"])})),
+    "ban": lambda t, p: Impact(unfit_for=frozenset({(p["service"], p["node"])})),
     "clock-drift": _nothing, "clock-step": _nothing, "clock-strobe": _nothing,
     "config-change": _property,
     "configuration-lost": _left,
-    "configuration-spoilt": lambda t, p: Cost(unfit_for=frozenset({(p["service"], p["node"])})),
+    "configuration-spoilt": lambda t, p: Impact(unfit_for=frozenset({(p["service"], p["node"])})),
     "cpu-overload": lambda t, p: damage.starved(t, p["node"]),
     "cut-one-by-one": lambda t, p: _all(damage.cables_cut(t, node, p["networks"]) for node in p["nodes"]),
     "daemon-kill": _daemon, "daemon-respawn-loop": _daemon, "daemon-stop": _daemon,
@@ -160,30 +160,30 @@ _SAY: dict[str, Say] = {
     "disk-errors": lambda t, p: (damage.storage_out(t, damage.services_on(t, p["lun"]))
                                  | damage.pills_lost(t, [p["lun"]])),
     "disk-full": _disk_full,
-    "dns-gone": lambda t, p: Cost(slower_s=4.0),
+    "dns-gone": lambda t, p: Impact(slower_s=4.0),
     "drbd-disk-failure": _without_replica, "drbd-resync": _nothing, "drbd-split-brain": _nothing,
     "drbd-link-cut": lambda t, p: STORAGE["drbd"].replication_lost(t, p["resource"]),
-    "expected-votes": lambda t, p: Cost(votes=p["votes"]),
+    "expected-votes": lambda t, p: Impact(votes=p["votes"]),
     "fence-device-dead": lambda t, p: damage.device_out(t, p["node"], IPMI),
     "fence-device-lies": _nothing,
     "fence-device-password": lambda t, p: damage.device_out(t, p["node"], IPMI),
     "fence-device-slow": lambda t, p: damage.device_late(t, p["node"], p["seconds"]),
-    "fence-device-wrong-node": lambda t, p: Cost(victims=frozenset({p["other"]})),
+    "fence-device-wrong-node": lambda t, p: Impact(victims=frozenset({p["other"]})),
     "fence-watchdog-dead": _nothing,
     "fencing-off": lambda t, p: _property(t, {"key": "stonith-enabled", "value": "false"}),
     "file-exhaustion": _exhausted, "io-load": _victim, "process-exhaustion": _exhausted,
-    "garp-drop": lambda t, p: Cost(slower_s=2.0),
+    "garp-drop": lambda t, p: Impact(slower_s=2.0),
     "hang": _lost, "panic": _lost, "power-off": _lost, "reset": _lost, "slow-boot": _lost,
     "link-flap": _cut, "network-cut": _cut,
     "lun-reserved": _nothing, "reservation-lost": _nothing,
     "maintenance": lambda t, p: _property(t, {"key": "maintenance-mode", "value": "true"}),
-    "memory-pressure": lambda t, p: damage.victim(t, p["node"]) if p["percent"] > 50 else Cost(),
+    "memory-pressure": lambda t, p: damage.victim(t, p["node"]) if p["percent"] > 50 else Impact(),
     "manual-fencing": lambda t, p: damage.victim(t, p["node"]) | once_unsaid("manual-fencing", [p["node"]]),
-    "move": lambda t, p: Cost(disturbed=frozenset({p["service"]})),
+    "move": lambda t, p: Impact(disturbed=frozenset({p["service"]})),
     "near-quorum": _near_quorum,
     "nfs-hang": lambda t, p: _stopped_of(t, "nfs"),
     "nfs-restart": _nfs_restart,
-    "nfs-stale": lambda t, p: Cost(disturbed=_stopped_of(t, "nfs").stopped, victims=_stopped_of(t, "nfs").victims),
+    "nfs-stale": lambda t, p: Impact(disturbed=_stopped_of(t, "nfs").stopped, victims=_stopped_of(t, "nfs").victims),
     "one-way": lambda t, p: _links(t, p["networks"], [(p["sender"], p["receiver"])]),
     "packet-corrupt": lambda t, p: _drop(t, p, node=p["node"]),
     "packet-delay": lambda t, p: _late(t, p, p["delay"] + 2 * p.get("jitter", 0.0)),
@@ -196,16 +196,16 @@ _SAY: dict[str, Say] = {
     "partition": _partition, "partition-bridge": _bridge, "partition-ring": _ring,
     "ping-lost": _nothing,
     "power-off-several": lambda t, p: _all(damage.machine_lost(t, node) for node in p["nodes"]),
-    "quorum-device-stop": lambda t, p: Cost(quorum_device=True),
+    "quorum-device-stop": lambda t, p: Impact(quorum_device=True),
     "rate-limit": lambda t, p: packetdamage.rate_limited(t, p["network"], p["node"], p["kbit"]),
     "reboot": _left, "shutdown": _left, "start-interrupted": _left,
-    "service-kill": lambda t, p: Cost(disturbed=frozenset({p["service"]})),
-    "service-stop": lambda t, p: damage.victim(t, p["node"]) | Cost(disturbed=frozenset({p["service"]})),
+    "service-kill": lambda t, p: Impact(disturbed=frozenset({p["service"]})),
+    "service-stop": lambda t, p: damage.victim(t, p["node"]) | Impact(disturbed=frozenset({p["service"]})),
     "session-logout": lambda t, p: damage.session_lost(t, STORAGE["iscsi"], p["node"]),
     "session-reset": _session_reset,
     "software-stop": lambda t, p: _all(damage.machine_left(t, node) for node in p["nodes"]),
-    "standby": lambda t, p: Cost(unfit=frozenset({p["node"]})),
+    "standby": lambda t, p: Impact(unfit=frozenset({p["node"]})),
     "target-stop": lambda t, p: _stopped_of(t, "iscsi"),
-    "vip-stranger": lambda t, p: Cost(stopped=frozenset({p["service"]})),
+    "vip-stranger": lambda t, p: Impact(stopped=frozenset({p["service"]})),
     "write-cache-lies": _nothing,
 }

@@ -9,14 +9,14 @@ from fenceline.judge.findings import Tally
 from fenceline.judge.history import History
 from fenceline.judge.host import without_host
 from fenceline.judge.promise import promise
-from fenceline.model.cost import Cost
-from fenceline.model.verdict import Finding
+from fenceline.model.cost import Impact
+from fenceline.model.verdict import CheckResult
 
 
 @promise("stops when told", order=215,
          breaks="an administrator had the cluster software of a member stop, and 90 s later it still ran, though no "
                 "other fault was in force, and nobody had fenced the member for that")
-def stops_when_told(history: History) -> Finding:
+def stops_when_told(history: History) -> CheckResult:
     """A cluster that is well stops in order when it is told to: what can't stop on a member gets that one fenced. Not
     judged where another fault was in force, or just over, nor of a cluster's own configuration, whose agents may have
     longer."""
@@ -36,7 +36,7 @@ def left_undone(history: History) -> list[FaultRecord]:
     undone = [record for record in fault_records(history) if record.undone_ns is not None]
     if not undone or history.topology.stack.runs_own_configuration:
         return []
-    others = [cause for cause in Causes(history).faults if cause.cost != Cost()]
+    others = [cause for cause in Causes(history).faults if cause.cost != Impact()]
     return [record for record in undone if not any(
         cause.record.id != record.id and cause.begin_ns <= record.undone_ns and cause.until_ns >= record.begin.t_ns
         for cause in others)]

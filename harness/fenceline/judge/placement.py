@@ -13,7 +13,7 @@ from fenceline.judge.impairment import impairments
 from fenceline.judge.promise import promise
 from fenceline.judge.stints import parts
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: Two services that must be on one node and are on two for so long (ns) do not merely move at different moments.
 APART_NS = 5 * SECOND
@@ -24,7 +24,7 @@ APART_NS = 5 * SECOND
                 "that are `apart_from` each other were on one node; two that are `colocated_with`, or in one sync "
                 "group, were on two for 5 s; one whose failover domain is `restricted` was outside of it; one that "
                 "left its node came to another one than its domain prefers of those that were fit to run it")
-def placement(history: History) -> Finding:
+def placement(history: History) -> CheckResult:
     """What the topology says of services: ``after`` (it starts only while the other runs, which stops only after it),
     ``apart_from`` (no node ever has both), ``colocated_with`` (not for 5 s on a node of its own while the other runs
     elsewhere; nor are the addresses of a sync group), and its failover domain: never outside of it where that is

@@ -16,13 +16,13 @@ from dataclasses import dataclass
 
 from fenceline.core.registry import Registry
 from fenceline.judge.history import History
-from fenceline.model.verdict import Finding
+from fenceline.model.verdict import CheckResult
 
-Check = Callable[[History], Finding]
+Check = Callable[[History], CheckResult]
 
 
 @dataclass(frozen=True)
-class Promise:
+class Invariant:
     """``check`` is what judges it. ``breaks`` says in words when it is broken.
 
     One of ``safety`` is proven by the log alone: its certain break is FAIL, whatever the harness or the fault did.
@@ -43,22 +43,22 @@ class Promise:
 
 
 #: Every promise, by its name.
-PROMISES: Registry[Promise] = Registry("promise")
+PROMISES: Registry[Invariant] = Registry("promise")
 
 
 def promise(name: str, *, order: float, breaks: str, safety: bool = False, says: str = "",
             needs: tuple[str, ...] = (), asked: bool = False, healed: bool = False) -> Callable[[Check], Check]:
-    """Registers the function that judges the promise ``name``: see ``Promise``.
+    """Registers the function that judges the promise ``name``: see ``Invariant``.
 
     Raises:
         TypeError: there is another one of that name.
     """
     def mark(check: Check) -> Check:
-        PROMISES.register(name, Promise(name, check, order, breaks, safety, says, needs, asked, healed))
+        PROMISES.register(name, Invariant(name, check, order, breaks, safety, says, needs, asked, healed))
         return check
     return mark
 
 
-def promises() -> list[Promise]:
+def promises() -> list[Invariant]:
     """Every promise, in the order of the findings."""
     return sorted(PROMISES.values(), key=lambda one: (one.order, one.name))

@@ -14,18 +14,18 @@ from fenceline.judge.findings import Tally, after
 from fenceline.judge.history import QUORUM, Edge, Ended, History, Interval, Key, action, part_key
 from fenceline.judge.promise import promise
 from fenceline.judge.unled import unled
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.damage import services_on
 from fenceline.model.event import Event
 from fenceline.model.topology import Resource
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 @promise("no service without quorum", order=70, safety=True, says="no service ran without quorum", needs=("quorum",),
          breaks="a node without quorum, or one that took a minority for quorate, or that started and did not wait for "
                 "the other one, or two halves that both had the quorum device's vote, started a part of a service, "
                 "or still had one after `stop_within`; or a remote node did, whose members had none")
-def no_service_without_quorum(history: History) -> Finding:
+def no_service_without_quorum(history: History) -> CheckResult:
     """A node that is not quorate, or is so among members who can't be, or by the same vote as others, starts no part of
     a service, and has stopped those it had within ``stack.quorum.stop_within`` seconds of executing: while it is paused
     it can't stop anything. A start counts from its beginning, where the cluster software tells that.
@@ -124,9 +124,9 @@ def _has_part(history: History, nodes: frozenset[str], begin_ns: int, end_ns: in
                for parts in history.facts.values() for part in parts)
 
 
-def _votes_at(history: History, event: Event) -> Cost:
+def _votes_at(history: History, event: Event) -> Impact:
     """How many votes were expected, by mistake, when ``event`` was told: one that was set right is no excuse."""
-    return Cost(votes=max((record.cost.votes for record in fault_records(history) if record.begin.t_ns <= event.t_ns
+    return Impact(votes=max((record.cost.votes for record in fault_records(history) if record.begin.t_ns <= event.t_ns
                            and (record.over_ns is None or event.t_ns - event.late_ns <= record.over_ns)), default=0))
 
 

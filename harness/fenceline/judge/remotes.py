@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.history import History, part_keys
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 
 #: What Pacemaker takes (s) to give up the connection to a remote node: it moves, stops and starts it, each in vain;
@@ -17,14 +17,14 @@ CONNECTION_S = 120.0
 _CONNECTS_S = 10.0
 
 
-def spared(history: History, cost: Cost, begin_ns: int, end_ns: int) -> Cost:
+def spared(history: History, cost: Impact, begin_ns: int, end_ns: int) -> Impact:
     """``cost``, of a fault from ``begin_ns`` to ``end_ns``, without the remote nodes whose connection it left alone."""
     remotes = {remote for _, remote in cost.unreached}
     well = {remote for remote in remotes if _is_held(history, remote, cost, begin_ns, end_ns)}
     return replace(cost, victims=cost.victims - well) if well else cost
 
 
-def _is_held(history: History, remote: str, cost: Cost, begin_ns: int, end_ns: int) -> bool:
+def _is_held(history: History, remote: str, cost: Impact, begin_ns: int, end_ns: int) -> bool:
     """Whether a member that reaches ``remote`` is known to have held the connection when the fault came, and was there
     all the time. Where it had to go elsewhere, by then or later, nobody is blamed for what the log does not tell."""
     owner, since_ns = holder(history, remote, begin_ns)

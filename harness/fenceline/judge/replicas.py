@@ -13,7 +13,7 @@ from fenceline.judge.findings import Tally, overlap
 from fenceline.judge.history import OFF, History
 from fenceline.judge.promise import promise
 from fenceline.model.event import Event
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: DRBD's kernel calls these when two replicas meet whose data went different ways.
 SPLIT_BRAIN = frozenset({"initial-split-brain", "split-brain"})
@@ -48,7 +48,7 @@ def judge_primaries(history: History, tally: Tally) -> str:
 @promise("no split brain", order=30, safety=True, says="no replica had a history of its own", needs=("DRBD",),
          breaks="two replicas of a DRBD resource met with histories of their own: DRBD itself tells (its `split-"
                 "brain` helpers); or one that was half filled, or behind, was taken for good by force")
-def no_split_brain(history: History) -> Finding:
+def no_split_brain(history: History) -> CheckResult:
     """No two replicas of a DRBD resource ever met with histories of their own: DRBD itself tells when they do. And none
     that is half filled, or known to be behind, begins one: it is taken for good by force.
 

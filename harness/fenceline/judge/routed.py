@@ -16,7 +16,7 @@ from fenceline.judge.liveness import BEYOND_NS
 from fenceline.judge.outages import outages, routed_outages
 from fenceline.judge.promise import promise
 from fenceline.judge.requests import ROUTED, requests_of
-from fenceline.model.verdict import Finding, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Outage, Verdict
 
 #: So long (ns) after the other clients are served again, those behind a router must be, whatever the budget still has:
 #: the time in which a new owner announces itself, and one more question.
@@ -27,7 +27,7 @@ _AFTER_NS = 3 * SECOND
          breaks="an outage of a client whose router keeps its neighbour entries for minutes was longer than the "
                 "budget, and than 3 s after the other clients were served again. Dropped announcements excuse "
                 "nothing here")
-def behind_a_router(history: History) -> Finding:
+def behind_a_router(history: History) -> CheckResult:
     """An outage of the client behind a router ends within the service's ``failover_budget``, or, where the other
     clients' outage took longer, ``_AFTER_NS`` after that: whether that one was too long is not asked here.
 

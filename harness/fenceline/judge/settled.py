@@ -21,10 +21,10 @@ from fenceline.judge.impairment import impairments
 from fenceline.judge.liveness import slowdown
 from fenceline.judge.promise import promise
 from fenceline.judge.starving import not_run
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: So many times the loss of a token and the consensus on who is left may follow one cause: the others see one go, the
 #: lost one sees itself alone, they merge, and one of these is missed and done again.
@@ -43,7 +43,7 @@ _BUDGET_S = 45.0
                 "memberships or more were formed in a row, or one was for longer than that without a member that "
                 "executed. Faults in force give what they cost: their seconds, or, where links lose a part or come "
                 "and go, all the time that they last")
-def membership_settles(history: History) -> Finding:
+def membership_settles(history: History) -> CheckResult:
     """After each cause (a fault, its healing, a machine or its cluster software that goes or comes, a cable) the
     members' views come to rest within ``_ROUNDS`` rounds of what one membership takes to form, longer by what the
     faults in force cost; not demanded under one whose cost is that the membership is restless."""
@@ -115,7 +115,7 @@ def _without_cause(history: History, faults: Causes, two: tuple[str, str], misse
 def _may_hear(history: History, faults: Causes, two: tuple[str, str], ns: int) -> bool:
     """Whether no fault in force at ``ns`` keeps ``two`` from hearing each other on every network."""
     unheard = frozenset(link for cause in faults.in_force(ns) for link in cause.cost.unheard)
-    return any(part.issuperset(two) for part in together(history.topology, Cost(unheard=unheard)))
+    return any(part.issuperset(two) for part in together(history.topology, Impact(unheard=unheard)))
 
 
 def _changes(history: History, node: str) -> list[Event]:
@@ -185,7 +185,7 @@ def _doubt(history: History, row: list[Event]) -> str:
          breaks="nobody who was asked could tell the cluster's state for longer than the longest "
                 "`failover_budget`, though a member that could was left and SSH reached it; UNKNOWN where one of "
                 "them could not be reached")
-def cluster_answers(history: History) -> Finding:
+def cluster_answers(history: History) -> CheckResult:
     """Whoever asks the members for the cluster's state is told within the longest ``failover_budget``, unless no member
     is left that could tell. What the harness could not ask for is no silence of the cluster's."""
     tally = Tally("cluster answers", outsiders(history))

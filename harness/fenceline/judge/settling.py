@@ -27,7 +27,7 @@ from fenceline.judge.remotes import CONNECTION_S
 from fenceline.judge.requests import Request, served
 from fenceline.judge.routed import still_away
 from fenceline.judge.unfenced import unfenced
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
@@ -115,13 +115,13 @@ def _unshown(history: History, records: Iterable[FaultRecord]) -> Iterable[Matte
         yield Matter(f"{record.title}, which may not have shown yet", since_ns + max(waits))
 
 
-def _gone(topology: Topology, cost: Cost, fenced: Collection[str]) -> frozenset[str]:
+def _gone(topology: Topology, cost: Impact, fenced: Collection[str]) -> frozenset[str]:
     """The members whom the cluster may have to make safe yet, for what a fault ``cost``, after it fenced ``fenced``.
 
     With them a split is decided: of two that don't hear each other, there is nothing to be done with the one that is
     left.
     """
-    apart = cut_off(topology, cost | Cost(lost=frozenset(fenced)))
+    apart = cut_off(topology, cost | Impact(lost=frozenset(fenced)))
     return frozenset(topology.service_nodes) & (cost.lost | cost.victims | apart) - frozenset(fenced)
 
 
@@ -168,7 +168,7 @@ def _returning(history: History, records: Iterable[FaultRecord]) -> Iterable[Mat
     topology, scale = history.topology, slowdown(history)
     if not topology.stack.on_corosync or topology.stack.quorum.wait_for_all or topology.fencing.action != "reboot":
         return
-    cost = reduce(or_, (record.cost for record in records if record.healed_ns is None), Cost())
+    cost = reduce(or_, (record.cost for record in records if record.healed_ns is None), Impact())
     apart = cut_off(topology, cost)
     cuts = [event for event in history.fenced() if event.node in apart]
     if len(cuts) != 1 or not has_quorum(topology, cost, frozenset({str(cuts[0].node)})):
@@ -191,7 +191,7 @@ def _listening(history: History) -> Iterable[Matter]:
                          since_ns + round(detection_s(topology) * slowdown(history) * SECOND))
 
 
-def _unreached(history: History, records: Iterable[FaultRecord], cost: Cost) -> Iterable[Matter]:
+def _unreached(history: History, records: Iterable[FaultRecord], cost: Impact) -> Iterable[Matter]:
     """Remote nodes whose connection has to move, to a member that does not reach them."""
     since_ns = max((record.injected_ns or 0 for record in records if record.over_ns is None), default=0)
     for remote in sorted({remote for _, remote in cost.unreached}):
@@ -201,7 +201,7 @@ def _unreached(history: History, records: Iterable[FaultRecord], cost: Cost) -> 
                          since_ns + round(CONNECTION_S * slowdown(history) * SECOND))
 
 
-def _unconnected(history: History, records: Iterable[FaultRecord], cost: Cost) -> Iterable[Matter]:
+def _unconnected(history: History, records: Iterable[FaultRecord], cost: Impact) -> Iterable[Matter]:
     """Remote nodes that are well, and to which no member that may have it has a connection, as the cluster told last:
     what keeps it from being made anew, a member's firewall for example, is known to no fault."""
     since_ns = max((record.injected_ns or 0 for record in records), default=0)

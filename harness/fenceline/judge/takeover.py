@@ -17,7 +17,7 @@ from fenceline.judge.promise import promise
 from fenceline.judge.stints import Interruption, Lost, interruptions, parts
 from fenceline.model.event import Event
 from fenceline.model.fencing import SBD
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: So long after a pill was taken for swallowed its sender may need until it begins with the services.
 _TAKING_NS = 10 * SECOND
@@ -27,7 +27,7 @@ _TAKING_NS = 10 * SECOND
          breaks="a service whose machine went off came back only with it, though another node was fit to run it "
                 "all the time, however short that was; or its node might not run it for longer than noticing and "
                 "answering may take, and nobody else did")
-def standby_takes_over(history: History) -> Finding:
+def standby_takes_over(history: History) -> CheckResult:
     """A service whose machine went off does not start there again before another node had it, where one was fit
     to run it throughout; however short that was: a real machine needs minutes to boot. UNKNOWN where the other one was
     starting it when its failover domain took it back: who gets there first is no promise.

@@ -25,10 +25,10 @@ from fenceline.judge.losses import (
 )
 from fenceline.judge.promise import promise
 from fenceline.judge.remotes import CONNECTION_S
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding
+from fenceline.model.verdict import CheckResult
 
 #: After so many failures Pacemaker does not try again at once; and so long (s) they take at least where a device does
 #: not answer.
@@ -40,7 +40,7 @@ _ATTEMPTS, _GIVEN_UP_S = 10, 60.0
                 "and fencing may take, and that one was neither fenced nor back (by heartbeat: one that had services). "
                 "That time begins anew when the cluster has quorum again, may see to its services again, or a fencing "
                 "device works again that a fault had kept from it for less than a minute")
-def lost_member_is_fenced(history: History) -> Finding:
+def lost_member_is_fenced(history: History) -> CheckResult:
     """Whom a member with quorum misses is fenced, or back, within the time that a fencing may take
     (``fencing_within_s``): also a standby, whose loss costs no client anything."""
     tally = Tally("lost member is fenced", outsiders(history))
@@ -176,13 +176,13 @@ def _is_poisoned(history: History, loss: Loss, until_ns: int) -> bool:
         and loss.seen.t_ns - loss.seen.late_ns - SAID_NS <= event.t_ns <= until_ns for event in writes)
 
 
-def _is_put_off(topology: Topology, loss: Loss, cost: Cost) -> bool:
+def _is_put_off(topology: Topology, loss: Loss, cost: Impact) -> bool:
     """Whether nobody can ask ``loss.survivor`` to see to the fencing while ``cost`` is in force."""
     return (loss.survivor in cost.lost | cost.left | cost.victims or loss.lost in cost.said_off
             or bool(cost.unmanaged or cost.unmanaged_on) or _fails(topology, loss, cost))
 
 
-def _fails(topology: Topology, loss: Loss, cost: Cost) -> bool:
+def _fails(topology: Topology, loss: Loss, cost: Impact) -> bool:
     """Whether ``cost`` lets the fencing fail, or that of another one who is lost, which may come first."""
     return (loss.survivor in cost.disarmed
             or not unfenceable(topology, cost).isdisjoint({loss.lost, *cost.lost}))

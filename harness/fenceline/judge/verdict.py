@@ -23,7 +23,7 @@ from fenceline.model.event import Event
 from fenceline.model.load import load_run_topology
 from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_file, reporting_bad_events
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
 
 
 def judge(events: Iterable[Event], topology: Topology) -> Judgement:
@@ -53,17 +53,17 @@ def judge(events: Iterable[Event], topology: Topology) -> Judgement:
     return Judgement(verdict, tuple(findings), told, _figures(history, told))
 
 
-def _is_safety(finding: Finding) -> bool:
+def _is_safety(finding: CheckResult) -> bool:
     return finding.check in PROMISES and PROMISES[finding.check].safety
 
 
-def _worst(findings: Iterable[Finding]) -> Verdict:
+def _worst(findings: Iterable[CheckResult]) -> Verdict:
     seen = {finding.verdict for finding in findings}
     order = (Verdict.BROKEN, Verdict.INVALID, Verdict.FAIL, Verdict.UNKNOWN)
     return next((verdict for verdict in order if verdict in seen), Verdict.PASS)
 
 
-def _steps(history: History) -> Finding:
+def _steps(history: History) -> CheckResult:
     """The scenario's own steps: one that failed is a promise that was not kept."""
     tally = Tally("steps")
     passed = 0

@@ -9,7 +9,7 @@ from fenceline.judge.promise import promise
 from fenceline.judge.reservations import shut_out
 from fenceline.judge.starving import not_run
 from fenceline.model.event import Event, is_fencing
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 @promise("whole again", order=250, healed=True,
@@ -18,7 +18,7 @@ from fenceline.model.verdict import Finding, Verdict
                 "maintenance mode, a failed action, a pending fencing, replicas that differ, a configuration that is "
                 "not the same on all nodes; or it was whole, and lost a node after that; UNKNOWN where a fault could "
                 "not be healed, or a member was still shut out of its disks")
-def whole_again(history: History) -> Finding:
+def whole_again(history: History) -> CheckResult:
     """At the end of a scenario, its faults healed, the cluster became whole within its time: all members, all
     resources, no failed action, replicas equal, the configuration the same on all nodes.
 

@@ -18,7 +18,7 @@ from fenceline.judge.promise import promise
 from fenceline.judge.replicas import judge_primaries
 from fenceline.judge.reservations import is_refused
 from fenceline.model.event import Event
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 #: What a machine had given to its card when it stopped may still pass the switch for so long (ns).
 DRAIN_NS = SECOND // 10
@@ -34,7 +34,7 @@ UNHEARD_NS = SECOND
 @promise("single writer", order=20, safety=True, says="the shared disk never had two writers",
          breaks="at the storage, two nodes wrote to one LUN or NFS export in turn without a hand-over, or a "
                 "fenced node went on writing; a DRBD resource without `dual_primary` had two primaries at once")
-def single_writer(history: History) -> Finding:
+def single_writer(history: History) -> CheckResult:
     """No two nodes write to a disk by turns unless it was handed over; none writes once it was fenced, or without
     having the file system mounted.
 

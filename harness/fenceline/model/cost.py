@@ -16,7 +16,7 @@ Link = tuple[str, str, str]
 
 
 @dataclass(frozen=True, slots=True)
-class Cost:
+class Impact:
     """What is taken away. Nodes, services and networks by their names in the topology.
 
     A node that is ``lost`` may rightly be fenced, whether it is among the ``victims`` or not; one that has ``left`` in
@@ -82,20 +82,20 @@ class Cost:
     def is_passing(self) -> bool:
         """Whether it takes nothing away for longer than it is being done: somebody may be fenced for it, a service
         interrupted, and that is all."""
-        return self == Cost(victims=self.victims, said_off=self.said_off, unreached=self.unreached,
+        return self == Impact(victims=self.victims, said_off=self.said_off, unreached=self.unreached,
                             disturbed=self.disturbed, slower_s=self.slower_s,
                             fencing_slower=self.fencing_slower)
 
     @property
     def is_of_fencing(self) -> bool:
         """Whether it takes something away, and only from those who may have to fence: nothing that runs feels it."""
-        return self != Cost() and self == Cost(unfenceable=self.unfenceable, devices_out=self.devices_out,
+        return self != Impact() and self == Impact(unfenceable=self.unfenceable, devices_out=self.devices_out,
                                                disarmed=self.disarmed, fencing_slower=self.fencing_slower)
 
-    def __or__(self, other: Cost) -> Cost:
+    def __or__(self, other: Impact) -> Impact:
         """Both together: the seconds add up, of the votes the more count."""
-        return Cost(**{one.name: _joined(one.name, getattr(self, one.name), getattr(other, one.name))
-                       for one in fields(Cost)})
+        return Impact(**{one.name: _joined(one.name, getattr(self, one.name), getattr(other, one.name))
+                       for one in fields(Impact)})
 
     def as_dict(self) -> dict[str, Any]:
         """The cost as ``fault.begin`` carries it: sorted lists, what is empty left out."""
@@ -108,16 +108,16 @@ class Cost:
         return told
 
     @staticmethod
-    def of(told: Mapping[str, Any]) -> Cost:
+    def of(told: Mapping[str, Any]) -> Impact:
         """The cost that ``as_dict`` told.
 
         Raises:
             ValueError: it has a field that there is not.
         """
-        unknown = sorted(set(told) - {one.name for one in fields(Cost)})
+        unknown = sorted(set(told) - {one.name for one in fields(Impact)})
         if unknown:
             raise ValueError(f"a cost has no {', '.join(unknown)}")
-        return Cost(**{name: _frozen(value) if isinstance(value, Iterable) else value for name, value in told.items()})
+        return Impact(**{name: _frozen(value) if isinstance(value, Iterable) else value for name, value in told.items()})
 
 
 def _joined(name: str, mine: Any, theirs: Any) -> Any:

@@ -7,7 +7,7 @@ from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING
 
-from fenceline.model.cost import Cost, Link
+from fenceline.model.cost import Impact, Link
 from fenceline.model.damage import (
     FENCING_COMMANDS,
     TAKEOVER_TRIPS,
@@ -48,23 +48,23 @@ HTTP = 80
 IPMI_PACKETS, IPMI_AGAIN_S = 14, 2.0
 
 
-def packets_lost(topology: Topology, network: str, percent: float, node: str | None = None, row: float = 1.0) -> Cost:
+def packets_lost(topology: Topology, network: str, percent: float, node: str | None = None, row: float = 1.0) -> Impact:
     """``percent`` of the packets in ``network`` are lost, or of those of ``node`` alone; ``row`` of them one after the
     other, on average."""
     if network not in topology.networks or node not in (None, *topology.nodes):
-        return Cost()
+        return Impact()
     links = links_of(topology, network, node)
     if percent >= CUT_PERCENT:
-        cost = links_lost(topology, links) | Cost(restless=network in heartbeats(topology) and percent < 100)
+        cost = links_lost(topology, links) | Impact(restless=network in heartbeats(topology) and percent < 100)
         if node is not None:
             return cost | outside_lost(topology, node, [network])
         role = topology.networks[network].role
-        return cost | Cost(stopped=frozenset(topology.services if role == "service" else ()),
+        return cost | Impact(stopped=frozenset(topology.services if role == "service" else ()),
                            unfenceable=devices_unreached(topology, network))
     # what comes in a row hits a token, and all that it is sent again by, at once
     if percent <= BORNE_PERCENT and row < 2:
-        return Cost()
-    return unsteady(topology, links, percent if row < 2 else 0) | Cost(slower_s=_resent(topology, network, percent))
+        return Impact()
+    return unsteady(topology, links, percent if row < 2 else 0) | Impact(slower_s=_resent(topology, network, percent))
 
 
 def devices_unreached(topology: Topology, network: str) -> frozenset[str]:
@@ -85,33 +85,33 @@ def ipmi_resent(topology: Topology, percent: float) -> float:
     return round(FENCING_COMMANDS[topology.fencing.action] * IPMI_PACKETS * IPMI_AGAIN_S * percent / 100, 3)
 
 
-def unsteady(topology: Topology, links: Iterable[Link], percent: float = 0) -> Cost:
+def unsteady(topology: Topology, links: Iterable[Link], percent: float = 0) -> Impact:
     """Heartbeats over ``links`` are lost, or late, now and then; a remote node is spoken to over the first of their
     networks, and has no other. Of ``percent`` that are lost, each by itself, Corosync's figures say what comes."""
     members, remotes = set(topology.cluster_nodes), set(topology.nodes_with("remote"))
     theirs = frozenset(link for link in links if link[0] in heartbeats(topology))
     often = Totem.of(topology).times_apart(percent / 100, 60) if theirs and topology.stack.on_corosync else 0.0
-    return Cost(unsteady=frozenset(link for link in theirs if set(link[1:]) <= members), apart_a_minute=round(often, 3),
+    return Impact(unsteady=frozenset(link for link in theirs if set(link[1:]) <= members), apart_a_minute=round(often, 3),
                 victims=frozenset(node for network, *pair in theirs if network == heartbeats(topology)[0]
                                   and remotes & set(pair) and set(pair) - remotes <= members
                                   for node in remotes & set(pair)))
 
 
-def packets_late(topology: Topology, network: str, node: str, seconds: float) -> Cost:
+def packets_late(topology: Topology, network: str, node: str, seconds: float) -> Impact:
     """What ``node`` is sent in ``network`` comes ``seconds`` late. Heartbeats that are late by half of the time after
     which a member is dead are as good as lost, where each of them is answered as Corosync's; by a quarter, they may
     be."""
     if node not in topology.nodes or network not in topology.networks_of(node):
-        return Cost()
-    links, cost = links_of(topology, network, node), Cost()
+        return Impact()
+    links, cost = links_of(topology, network, node), Impact()
     beats = frozenset(link for link in links if link[0] in heartbeats(topology))
     if 2 * seconds >= patience_s(topology) and topology.stack.on_corosync:
-        cost |= links_lost(topology, beats) | Cost(restless=bool(beats))
+        cost |= links_lost(topology, beats) | Impact(restless=bool(beats))
     elif 4 * seconds >= patience_s(topology):
         cost |= unsteady(topology, beats)
     role = topology.networks[network].role
     if role == "service" and node in topology.service_nodes:
-        cost |= Cost(unfit=frozenset({node} if 2 * seconds >= CLIENT_PATIENCE_S else ()),
+        cost |= Impact(unfit=frozenset({node} if 2 * seconds >= CLIENT_PATIENCE_S else ()),
                      slower_s=round(CLIENT_TRIPS * seconds, 3))
     elif role == "storage":
         own = services_of(topology, node) or frozenset(
@@ -124,49 +124,49 @@ def packets_late(topology: Topology, network: str, node: str, seconds: float) ->
     return cost
 
 
-def rate_limited(topology: Topology, network: str, node: str, kbit: float) -> Cost:
+def rate_limited(topology: Topology, network: str, node: str, kbit: float) -> Impact:
     """``node`` receives at most ``kbit`` kbit/s in ``network``."""
     if node not in topology.nodes or network not in topology.networks_of(node):
-        return Cost()
+        return Impact()
     links = links_of(topology, network, node)
-    cost = unsteady(topology, links) if kbit < topology.stack.heartbeat_kbit else Cost()
+    cost = unsteady(topology, links) if kbit < topology.stack.heartbeat_kbit else Impact()
     role = topology.networks[network].role
     if role == "storage":
-        cost |= Cost(slower_s=round(TAKEOVER_KBIT / kbit, 3))
+        cost |= Impact(slower_s=round(TAKEOVER_KBIT / kbit, 3))
     elif role == "service" and node in topology.service_nodes and kbit < CLIENTS_KBIT:
-        cost |= Cost(unfit=frozenset({node}))
+        cost |= Impact(unfit=frozenset({node}))
     return cost
 
 
-def kind_lost(topology: Topology, network: str, kind: str, percent: float) -> Cost:
+def kind_lost(topology: Topology, network: str, kind: str, percent: float) -> Impact:
     """``percent`` of the packets of one ``kind`` (``fenceline.faults.traffic.KINDS``) are lost in ``network``."""
     if network not in topology.networks:
-        return Cost()
+        return Impact()
     if kind == "arp":
         # who knows its neighbour asks again at once when it does not answer: only what is lost for good tells
-        return packets_lost(topology, network, percent) if percent >= CUT_PERCENT else Cost()
+        return packets_lost(topology, network, percent) if percent >= CUT_PERCENT else Impact()
     if any(kind == model.packets for model in STACKS.values()):
         beats = links_of(topology, network) if network in heartbeats(topology) else frozenset()
         if percent >= CUT_PERCENT:
-            return links_lost(topology, beats) | Cost(restless=bool(beats) and percent < 100)
-        return unsteady(topology, beats, percent) if percent > BORNE_PERCENT else Cost()
+            return links_lost(topology, beats) | Impact(restless=bool(beats) and percent < 100)
+        return unsteady(topology, beats, percent) if percent > BORNE_PERCENT else Impact()
     if kind == "ipmi":
         unreached = devices_unreached(topology, network)
         if percent >= CUT_PERCENT:
-            return Cost(unfenceable=unreached)
-        return fencing_slower(unreached, ipmi_resent(topology, percent)) if percent > BORNE_PERCENT else Cost()
+            return Impact(unfenceable=unreached)
+        return fencing_slower(unreached, ipmi_resent(topology, percent)) if percent > BORNE_PERCENT else Impact()
     if kind == "http":
         over = network in topology.networks_with("service") and percent >= CUT_PERCENT
         late = topology.networks[network].role == "service" and BORNE_PERCENT < percent < CUT_PERCENT
-        return Cost(stopped=frozenset(name for name, service in topology.services.items() if over
+        return Impact(stopped=frozenset(name for name, service in topology.services.items() if over
                                       and service.protocol == "http" and service.port == HTTP),
                     slower_s=_resent(topology, network, percent) if late else 0.0)
     if network not in topology.networks_with("storage"):
-        return Cost()
+        return Impact()
     return _disk_packets_lost(topology, network, kind, percent)
 
 
-def _disk_packets_lost(topology: Topology, network: str, packets: str, percent: float) -> Cost:
+def _disk_packets_lost(topology: Topology, network: str, packets: str, percent: float) -> Impact:
     if percent < CUT_PERCENT:
-        return Cost(slower_s=_resent(topology, network, percent) if percent > BORNE_PERCENT else 0.0)
-    return reduce(or_, (kind.packets_lost(topology) for kind in kinds_in(topology) if kind.packets == packets), Cost())
+        return Impact(slower_s=_resent(topology, network, percent) if percent > BORNE_PERCENT else 0.0)
+    return reduce(or_, (kind.packets_lost(topology) for kind in kinds_in(topology) if kind.packets == packets), Impact())

@@ -15,7 +15,7 @@ from typing import Any, ClassVar
 from pydantic import Field, create_model
 
 from fenceline.core.registry import Registry
-from fenceline.model.cost import Cost, Link
+from fenceline.model.cost import Impact, Link
 from fenceline.model.layout import Layout, MountedPart
 from fenceline.model.managed import Managed, Promotable
 from fenceline.model.strict import Name, Strict
@@ -114,13 +114,13 @@ class StorageKind:
 
     # -- what its loss costs -------------------------------------------------------------------------------
 
-    def links_lost(self, topology: Layout, links: frozenset[Link]) -> Cost:
+    def links_lost(self, topology: Layout, links: frozenset[Link]) -> Impact:
         """What is taken away where ``links`` between members lose all, beside the way to its host."""
-        return Cost()
+        return Impact()
 
-    def packets_lost(self, topology: Layout) -> Cost:
+    def packets_lost(self, topology: Layout) -> Impact:
         """What is taken away where all of its packets are lost."""
-        return Cost()
+        return Impact()
 
     def device(self, topology: Layout, name: str) -> str:
         """The device of its disk ``name`` as a member has it."""

@@ -21,7 +21,7 @@ class Verdict(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class CheckResult:
     """One check and what it came to.
 
     ``check`` is its name ("single mount"), ``reason`` one sentence with node names and times relative to
@@ -68,7 +68,7 @@ class Judgement:
     """The whole answer: one verdict, every finding behind it, every outage."""
 
     verdict: Verdict
-    findings: tuple[Finding, ...] = ()
+    findings: tuple[CheckResult, ...] = ()
     outages: tuple[Outage, ...] = ()
     figures: dict[str, Any] = field(default_factory=dict)
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import BROKEN_AS_EXPECTED, Finding, Judgement, Verdict
+from fenceline.model.verdict import BROKEN_AS_EXPECTED, CheckResult, Judgement, Verdict
 
 LONG_LOG_S = 30.0  # a log that is longer is cut to its interesting part
 WRITES_APART_S = 0.5  # writes that are no further apart are drawn as one bar
@@ -68,7 +68,7 @@ def in_order(events: Iterable[Event]) -> list[Event]:
     return sorted(events, key=lambda event: event.t_ns)
 
 
-def is_flagged(finding: Finding) -> bool:
+def is_flagged(finding: CheckResult) -> bool:
     """Whether ``finding`` is of a promise that was not kept, also where that was expected."""
     return finding.verdict is not Verdict.PASS or finding.reason.startswith(BROKEN_AS_EXPECTED)
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from fenceline.core.paths import replace_file
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
 from fenceline.report import lanes, palette
 from fenceline.report.client_lane import draw_client
 from fenceline.report.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
@@ -130,7 +130,7 @@ def _findings(frame: Frame, judgement: Judgement) -> None:
     frame.end_lane(18)
 
 
-def _flag(finding: Finding) -> str:
+def _flag(finding: CheckResult) -> str:
     return str(finding.verdict) if finding.verdict is not Verdict.PASS else "broken"
 
 

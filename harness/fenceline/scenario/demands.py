@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
 from fenceline.judge.host import LITTLE, host_took
 from fenceline.model.event import Event, good_reply
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 from fenceline.observe.log import EventLog
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ class Demands:
             raise self._late(str(error), within, self._becomes(quietly, what)) from None
         return self._in_time(begun, within, what)
 
-    def broken(self, promise: str, within: float, look: Callable[[], Finding]) -> None:
+    def broken(self, promise: str, within: float, look: Callable[[], CheckResult]) -> None:
         """Demands that the log shows ``promise`` to have been broken at a moment before ``within`` seconds after the
         last fault were over; ``look`` finds out.
 
@@ -88,7 +88,7 @@ class Demands:
             AssertionError: it was not, or later.
             Undecided: neither, but the host took so much of that time as decides, or the judge leaves it open.
         """
-        found: list[Finding] = []
+        found: list[CheckResult] = []
 
         def is_broken() -> bool:
             found[:] = [look()]

@@ -17,8 +17,8 @@ _LOST_FOR_NS = 300_000_000
 class ScenarioFaults:
     """The faults of ``scene``. What is waited for later counts from the last one that was injected or healed."""
 
-    def __init__(self, scene: Any) -> None:
-        self._scene = scene
+    def __init__(self, context: Any) -> None:
+        self._scene = context
         self._lost: frozenset[str] = frozenset()
         self._lost_ns = 0
 

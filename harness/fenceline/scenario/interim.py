@@ -10,23 +10,23 @@ from fenceline.judge.expectations import check
 from fenceline.judge.history import build_history
 from fenceline.judge.promise import PROMISES
 from fenceline.judge.verdict import judge
-from fenceline.model.verdict import Finding, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Outage, Verdict
 from fenceline.scenario.demands import NotInTime
 
 
 class InterimJudge:
     """What the judge says of the log of ``scene`` so far."""
 
-    def __init__(self, scene: Any) -> None:
-        self._scene = scene
+    def __init__(self, context: Any) -> None:
+        self._scene = context
 
-    def finding(self, promise: str) -> Finding:
+    def finding(self, promise: str) -> CheckResult:
         """What it finds on ``promise``, whether the scenario expects it to break or not."""
         events = [event for event in self._scene.run.log.events() if event.kind != "expect"]
         # this check alone: the observers share the interpreter with us, and this may be asked ten times a second
         return check(promise, build_history(events, self._scene.cluster.topology))
 
-    def asked_finding(self, promise: str) -> Finding:
+    def asked_finding(self, promise: str) -> CheckResult:
         """As ``finding``, for who waits for ``promise`` to break: where that shows only to who asks the cluster for its
         state, it is asked before."""
         if promise in PROMISES and PROMISES[promise].asked:
@@ -34,9 +34,9 @@ class InterimJudge:
                 self._scene.cluster.state()
         return self.finding(promise)
 
-    def settled_finding(self, promise: str) -> Finding:
+    def settled_finding(self, promise: str) -> CheckResult:
         """As ``finding``; where that is open, the events of the next 2 s may decide it."""
-        found: list[Finding] = []
+        found: list[CheckResult] = []
 
         def is_decided() -> bool:
             found[:] = [self.finding(promise)]

@@ -26,7 +26,7 @@ from fenceline.machines.image import find_image, recipe_key
 from fenceline.model.event import course_key
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import Finding, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
 
 
@@ -163,4 +163,4 @@ def _without_evidence(judgement: Judgement, reason: str) -> Judgement:
     if judgement.verdict is Verdict.BROKEN and reason in judgement.reason:
         return judgement
     return replace(judgement, verdict=Verdict.BROKEN,
-                   findings=(Finding("evidence", Verdict.BROKEN, reason), *judgement.findings))
+                   findings=(CheckResult("evidence", Verdict.BROKEN, reason), *judgement.findings))

@@ -33,7 +33,7 @@ _CLIENTS_WITHIN = 10.0
 _HEARD_OUT = 5.0
 
 
-class Scene:
+class ScenarioContext:
     """One scenario in progress; ``topologies`` are the project's own folders of them, ``release`` Debian's for the
     guests of which a topology does not say it.
 

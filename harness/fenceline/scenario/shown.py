@@ -46,26 +46,26 @@ def go_on_unless_interrupted(error: BaseException) -> None:
         before = before.__context__
 
 
-def show(item: pytest.Function, scene: object, judgement: Judgement, failed: bool) -> None:
+def show(item: pytest.Function, context: object, judgement: Judgement, failed: bool) -> None:
     """Tells what ``scene`` came to everywhere: ``failed`` runs with every finding, and with the guests' logs."""
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.html import write_run_page
     from fenceline.report.tables import closing_text, findings_table_text, outages_text
     verdict = findings_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
-    text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {scene.run.folder}"])
+    text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {context.run.folder}"])
     item.add_report_section("call", "fenceline", text)
-    _remember(item, scene, judgement)
-    if failed and scene.has_cluster:
-        scene.cluster.guest_logs.collect(scene.run.folder / "logs")
+    _remember(item, context, judgement)
+    if failed and context.has_cluster:
+        context.cluster.guest_logs.collect(context.run.folder / "logs")
     for line in text.splitlines():
         if line.strip():
-            scene.say(line)
+            context.say(line)
     try:
-        write_run_page(scene.run.folder)
+        write_run_page(context.run.folder)
     except Exception as error:  # a page that can't be drawn must not cost the verdict
         go_on_unless_interrupted(error)
-        scene.say(f"no report.html in the run folder: {error!r}")
-    attach_run(scene.run.folder, judgement)
+        context.say(f"no report.html in the run folder: {error!r}")
+    attach_run(context.run.folder, judgement)
 
 
 def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]:
@@ -89,12 +89,12 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
     return lines
 
 
-def _remember(item: pytest.Function, scene: object, judgement: Judgement) -> None:
+def _remember(item: pytest.Function, context: object, judgement: Judgement) -> None:
     """The run's figures into the history, and those of what is repeated for the summary."""
     outage = max(judgement.failovers, key=lambda one: one.seconds, default=None)
     if judgement.verdict is Verdict.PASS and outage is not None and outage.end_ns is not None:
-        item.user_properties.append((FIGURES, (item.nodeid.partition("[")[0], _title(item, scene), outage.seconds)))
-    into_history(item.config, scene.run.folder, scene.say)
+        item.user_properties.append((FIGURES, (item.nodeid.partition("[")[0], _title(item, context), outage.seconds)))
+    into_history(item.config, context.run.folder, context.say)
 
 
 def into_history(config: pytest.Config, folder: Path, say: Callable[[str], None]) -> None:
@@ -110,9 +110,9 @@ def into_history(config: pytest.Config, folder: Path, say: Callable[[str], None]
         say(f"not in the history {path}: {error}")
 
 
-def _title(item: pytest.Item, scene: object) -> str:
+def _title(item: pytest.Item, context: object) -> str:
     """The scenario with what tells it from the other rows of its outline, and its topology."""
     told = [*map(str, row_of(item).values())]
-    if scene.run.topology is not None and scene.run.topology.name not in told:
-        told.append(scene.run.topology.name)
-    return f"{scene.run.info.scenario} ({', '.join(told)})" if told else scene.run.info.scenario
+    if context.run.topology is not None and context.run.topology.name not in told:
+        told.append(context.run.topology.name)
+    return f"{context.run.info.scenario} ({', '.join(told)})" if told else context.run.info.scenario

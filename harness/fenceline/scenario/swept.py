@@ -55,19 +55,19 @@ def is_swept(sentence: str) -> bool:
     return re.match(r"at (every moment|\d+ moments) between ", sentence) is not None
 
 
-def arm(scene: Any, first: str, last: str, most: int, action: Callable[[], Any], what: str) -> None:
+def arm(context: Any, first: str, last: str, most: int, action: Callable[[], Any], what: str) -> None:
     """In the first play remembers the moments for ``points``; in each further one has ``action`` done at its point.
 
     Raises:
         ClusterError: the course of a scenario is not the same again on these machines, or it has two such sentences.
         FaultError: there is no such moment.
     """
-    if not scene.clock.is_repeatable:
+    if not context.clock.is_repeatable:
         raise ClusterError("at every moment: the course must be the same each time, as only machines in virtual time "
                            "take it: another --driver, and a tag for it on the scenario")
-    if scene.span is not None:
+    if context.span is not None:
         raise ClusterError("only one sentence of a scenario may be done at every moment")
-    scene.span = Span(moment(first, scene.node), moment(last, scene.node), (first, last), scene.clock.now_ns(), most)
-    point = scene.run.info.point_ns
+    context.span = Span(moment(first, context.node), moment(last, context.node), (first, last), context.clock.now_ns(), most)
+    point = context.run.info.point_ns
     if point is not None:
-        scene.anchors.after_event(lambda event: event.t_ns == point, JUST_AFTER, action, what)
+        context.anchors.after_event(lambda event: event.t_ns == point, JUST_AFTER, action, what)

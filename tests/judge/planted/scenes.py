@@ -15,7 +15,7 @@ from fenceline.judge.agreed import is_expected
 from fenceline.judge.faultlog import fault_records
 from fenceline.judge.history import History, Interval, Key, part_key
 from fenceline.model.addressing import mac
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Service, Topology
 
@@ -118,7 +118,7 @@ class Scene:
             others = cost.lost | cost.left | cost.unfit | cost.victims | {one for _, one in cost.unfit_for}
             rest = replace(cost, lost=_NONE, left=_NONE, unfit=_NONE, victims=_NONE, unfit_for=_NONE,
                            unfenceable=_NONE, devices_out=_NONE, disarmed=_NONE)
-            if rest != Cost() or node in others or not others <= set(self.topology.cluster_nodes):
+            if rest != Impact() or node in others or not others <= set(self.topology.cluster_nodes):
                 return False
         return True
 

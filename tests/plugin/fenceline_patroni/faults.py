@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.says import Says
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline_patroni import config
 
 
@@ -27,8 +27,8 @@ class PatroniPaused(OnCluster):
     def claims(self, topology: Any) -> frozenset[Claim]:
         return frozenset({Claim("Patroni's pause")})
 
-    def costs(self, topology: Any) -> Cost:
-        return Cost(unmanaged=frozenset(topology.services))
+    def costs(self, topology: Any) -> Impact:
+        return Impact(unmanaged=frozenset(topology.services))
 
     def inject(self, cluster: Any) -> None:
         self._tell(cluster, True)

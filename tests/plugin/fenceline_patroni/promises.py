@@ -6,12 +6,12 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.findings import Tally
 from fenceline.judge.history import OFF, History, Interval
 from fenceline.judge.promise import promise
-from fenceline.model.verdict import Finding, Verdict
+from fenceline.model.verdict import CheckResult, Verdict
 
 
 @promise("the lease is waited out", order=310, safety=True, says="the lease was waited out",
          breaks="the address of a leader that lost its power was taken before its lease could have ended")
-def lease_waited_out(history: History) -> Finding:
+def lease_waited_out(history: History) -> CheckResult:
     """Who takes the address of a leader that was switched off does not take it before the end of the lease, which was
     renewed ``loop_wait`` ago at the most, or while PostgreSQL and etcd were asked again (``retry_timeout``)."""
     tally = Tally("the lease is waited out")

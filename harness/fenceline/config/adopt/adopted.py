@@ -10,8 +10,8 @@ from pathlib import Path
 
 from fenceline.config.adopt.budget import Budget
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.finding import Finding
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import Diagnostic
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, create_file
 from fenceline.model.topology import Topology
@@ -24,10 +24,10 @@ CONFIG = "config"
 class Project:
     """``files`` {path in the project: (text, mode)}; the rest is what they were made of."""
 
-    original: Original
+    original: SourceConfig
     topology: Topology
     budget: Budget
-    findings: list[Finding]
+    findings: list[Diagnostic]
     fates: Fates
     questions: list[tuple[str, str, str]]
     #: [(place, what the cluster's own tools have against it)]

@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass, field, replace
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,9 +42,9 @@ _SILENT = ("LVM", "LVM-activate", "iscsi", "exportfs", "nfsnotify", "MailTo", "p
 _FIRST_PORT = 7001
 
 
-def _told_port(original: Original, word: str, otherwise: int) -> int:
+def _told_port(config: SourceConfig, word: str, otherwise: int) -> int:
     """The port that a daemon's own file says it listens on."""
-    for one in original.own:
+    for one in config.own:
         if word in (one.on_node or one.name):
             match = re.search(r"^\s*listen\s+(?:[\d.*]+:)?(\d{2,5})\b", one.source.text, re.MULTILINE | re.IGNORECASE)
             if match:
@@ -57,12 +57,12 @@ def is_plain(one: Primitive) -> bool:
     return one.agent in PLAIN
 
 
-def themselves(original: Original, stood_in: frozenset[str]) -> dict[str, Software]:
+def themselves(config: SourceConfig, stood_in: frozenset[str]) -> dict[str, Software]:
     """{id: the daemon} of the resources that are themselves, each on the port that its own files say. Those in
     ``stood_in`` are not, by the user's wish; nor are several of one daemon, which would need a configuration each, nor
     one whose port another one has."""
-    resources = original.cib.resources if original.cib else []
-    told = {one.id: replace(known, port=_told_port(original, known.process.rstrip("2"), known.port))
+    resources = config.cib.resources if config.cib else []
+    told = {one.id: replace(known, port=_told_port(config, known.process.rstrip("2"), known.port))
             for one in resources if (known := REAL.get(one.agent)) is not None}
     processes = [one.process for one in told.values()]
     found: dict[str, Software] = {}
@@ -81,14 +81,14 @@ def _known_port(type_: str) -> int:
     return next((KNOWN_PORTS[name] for name in (word, word.removesuffix("d"), short) if name in KNOWN_PORTS), 0)
 
 
-def ports(original: Original, real: dict[str, Software]) -> dict[str, int]:
+def ports(config: SourceConfig, real: dict[str, Software]) -> dict[str, int]:
     """Where each resource listens: those that are ``real`` where they do, a stand-in on the port that its files or its
     name tell, or one of our own. 0 for what listens nowhere."""
-    behind = [int(port) for one in original.own
+    behind = [int(port) for one in config.own
               for port in re.findall(r"proxy_pass\s+https?://(?:127\.0\.0\.1|localhost):(\d{1,5})", one.source.text)]
     found = {name: one.port for name, one in real.items()}
     own = _FIRST_PORT
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         if one.id in real:
             continue
         if is_plain(one) or one.type in _SILENT:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from fenceline.config.adopt.advice import STORAGE, usual_start
 from fenceline.config.adopt.fencetimes import delays, usual_fencing
-from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import parse_duration
@@ -56,15 +56,15 @@ class Budget:
         return f"{text or 'nothing'} = {self.sum:g} s; {end}"
 
 
-def budget(original: Original, given: str | None = None) -> Budget:
+def budget(config: SourceConfig, given: str | None = None) -> Budget:
     """The failover budget of the slowest service of ``original``; ``given`` ("45s") overrides it.
 
     Raises:
         FencelineError: ``given`` is no time, or 0.
     """
-    parts = tuple(_parts(original))
+    parts = tuple(_parts(config))
     total = max(_LEAST, math.ceil(sum(part.seconds for part in parts) * _ROOM / 5) * 5)
-    again = _noticed(original)
+    again = _noticed(config)
     if given is None:
         return Budget(parts, float(max(total, math.ceil(again.seconds / 5) * 5)),
                       again=again if again.seconds > total else None)
@@ -77,57 +77,57 @@ def budget(original: Original, given: str | None = None) -> Budget:
     return Budget(parts, wanted, given=True)
 
 
-def _noticed(original: Original) -> Part:
+def _noticed(config: SourceConfig) -> Part:
     """How long a service is away that dies, is noticed, and is started where it was, and promoted, with all that waits
     for it. A monitor that comes less often than each minute is none of this: it is a finding."""
-    if original.cib is None:
+    if config.cib is None:
         return Part("", 0.0)
-    waits, before = _starts(original)
+    waits, before = _starts(config)
 
     def up(unit: str, seen: frozenset[str]) -> float:
         return waits.get(unit, 0.0) + max((up(later, seen | {later}) for later, first in before.items()
                                            if unit in first and later not in seen), default=0.0)
     found = []
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         told = [op.interval for op in one.ops("monitor") if 0 < op.interval <= _MINUTE]
         if told and one.type not in STORAGE:
             start = usual_start(one.agent)
-            again = max(start, up(one.unit, frozenset({one.unit}))) + start * original.cib.is_promotable(one.unit)
+            again = max(start, up(one.unit, frozenset({one.unit}))) + start * config.cib.is_promotable(one.unit)
             found.append(Part(f"until {one.id} is noticed to be dead and runs again", min(told) + again * _ROOM))
     return max(found, key=lambda part: part.seconds, default=Part("", 0.0))
 
 
-def _parts(original: Original) -> list[Part]:
-    if original.keepalived:
-        return _vrrp(original)
-    if original.ha_cf:
-        return _heartbeat(original)
-    if original.cluster_conf is not None:
-        return _cman(original)
-    return _pacemaker(original)
+def _parts(config: SourceConfig) -> list[Part]:
+    if config.keepalived:
+        return _vrrp(config)
+    if config.ha_cf:
+        return _heartbeat(config)
+    if config.cluster_conf is not None:
+        return _cman(config)
+    return _pacemaker(config)
 
 
-def _pacemaker(original: Original) -> list[Part]:
-    parts = _totem(original)
-    longest = max(delays(original).values(), default=0.0)
-    priority = original.option("priority-fencing-delay")
-    if original.cib.is_on("stonith-enabled", True) and original.cib.primitives:
-        fencing, how = usual_fencing(original)
+def _pacemaker(config: SourceConfig) -> list[Part]:
+    parts = _totem(config)
+    longest = max(delays(config).values(), default=0.0)
+    priority = config.option("priority-fencing-delay")
+    if config.cib.is_on("stonith-enabled", True) and config.cib.primitives:
+        fencing, how = usual_fencing(config)
         parts.append(Part(f"fencing ({how})", fencing))
         parts.append(Part("the longest fencing delay", longest))
         if priority is not None:
             parts.append(Part("priority-fencing-delay", seconds(priority.value) or 0.0, priority.place))
-    name, start = _slowest(original)
+    name, start = _slowest(config)
     if start:
         parts.append(Part(f"starts of {name} (assumed)", start))
-    grace = _grace(original)
+    grace = _grace(config)
     if grace:
         parts.append(Part("the NFS server's grace time", grace))
     return parts
 
 
-def _totem(original: Original) -> list[Part]:
-    corosync = original.corosync
+def _totem(config: SourceConfig) -> list[Part]:
+    corosync = config.corosync
     told = corosync.last("totem", "token") if corosync else None
     token = int(told.value) / 1000 if told and re.fullmatch(r"\d{1,9}", told.value) else _TOKEN
     beyond = max(0, len(nodes_of(corosync)) - 2) if corosync else 0
@@ -140,19 +140,19 @@ def _totem(original: Original) -> list[Part]:
                  waits.place if is_told else "")]
 
 
-def _sums(original: Original) -> dict[str, float]:
+def _sums(config: SourceConfig) -> dict[str, float]:
     """How long (s) the resources of each unit take to start."""
     sums: dict[str, float] = {}
-    for one in (one for one in original.cib.resources if not one.is_remote):
+    for one in (one for one in config.cib.resources if not one.is_remote):
         sums[one.unit] = sums.get(one.unit, 0.0) + usual_start(one.agent)
     return sums
 
 
-def _starts(original: Original) -> tuple[dict[str, float], dict[str, set[str]]]:
+def _starts(config: SourceConfig) -> tuple[dict[str, float], dict[str, set[str]]]:
     """How long (s) each unit takes to start, or to be promoted, where it takes over; and which must be up first."""
-    cib = original.cib
+    cib = config.cib
     # what must run before is already there on the other node where it is a clone, unless it is to be promoted
-    waits = {name: time for name, time in _sums(original).items() if name not in cib.clones or cib.is_promotable(name)}
+    waits = {name: time for name, time in _sums(config).items() if name not in cib.clones or cib.is_promotable(name)}
     before: dict[str, set[str]] = {}
     for one in cib.constraints("rsc_order", "rsc_colocation"):
         if one.tag == "rsc_order" and one.get("kind", "Mandatory").lower() != "mandatory":
@@ -163,53 +163,53 @@ def _starts(original: Original) -> tuple[dict[str, float], dict[str, set[str]]]:
     return waits, before
 
 
-def _slowest(original: Original) -> tuple[str, float]:
+def _slowest(config: SourceConfig) -> tuple[str, float]:
     """(the unit that is up last, with all that must run, or be promoted, before it; s)."""
-    waits, before = _starts(original)
+    waits, before = _starts(config)
 
     def starts(unit: str, seen: frozenset[str]) -> float:
         first = [starts(other, seen | {unit}) for other in before.get(unit, ()) if other not in seen]
         return waits[unit] + max(first, default=0.0)
-    units = ({name: starts(name, frozenset({name})) for name in waits if name not in original.cib.clones}
-             or _sums(original))
+    units = ({name: starts(name, frozenset({name})) for name in waits if name not in config.cib.clones}
+             or _sums(config))
     return max(units.items(), key=lambda one: one[1], default=("", 0.0))
 
 
-def _grace(original: Original) -> float:
-    if not original.cib or not any(one.type == "nfsserver" for one in original.cib.resources):
+def _grace(config: SourceConfig) -> float:
+    if not config.cib or not any(one.type == "nfsserver" for one in config.cib.resources):
         return 0.0
-    for one in original.own:
+    for one in config.own:
         match = re.search(r"^\s*grace-time\s*=\s*(\d{1,4})", one.source.text, re.MULTILINE)
         if match:
             return float(match[1])
     return 90.0
 
 
-def _heartbeat(original: Original) -> list[Part]:
+def _heartbeat(config: SourceConfig) -> list[Part]:
     def time(word: str, otherwise: float) -> Part:
-        told = original.ha_cf[0].all(word)
+        told = config.ha_cf[0].all(word)
         value = seconds(told[-1][1][0]) if told and told[-1][1] else None
-        return Part(word, otherwise if value is None else value, original.ha_cf[0].at(told[-1][0]) if told else "")
-    fences = original.ha_cf[0].all("stonith") or original.ha_cf[0].all("stonith_host")
-    starts = max((2.0 * (len(words) - 1) for _, words in original.haresources[0].lines), default=0.0)
+        return Part(word, otherwise if value is None else value, config.ha_cf[0].at(told[-1][0]) if told else "")
+    fences = config.ha_cf[0].all("stonith") or config.ha_cf[0].all("stonith_host")
+    starts = max((2.0 * (len(words) - 1) for _, words in config.haresources[0].lines), default=0.0)
     return [time("deadtime", 30.0), Part("STONITH, and a server that goes off and on", 10.0 if fences else 0.0),
             Part("starts of the resources (assumed)", starts)]
 
 
-def _vrrp(original: Original) -> list[Part]:
-    blocks = [block for one in original.keepalived for block in one.root.all("vrrp_instance") if block.body]
+def _vrrp(config: SourceConfig) -> list[Part]:
+    blocks = [block for one in config.keepalived for block in one.root.all("vrrp_instance") if block.body]
     adverts = [seconds(told.value) or 1.0 for block in blocks if (told := block.last("advert_int"))] or [1.0]
     checks = [(seconds(told.value) or 1.0) * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdigit()
                                               else 1)
-              for one in original.keepalived for script in one.root.all("vrrp_script")
+              for one in config.keepalived for script in one.root.all("vrrp_script")
               if (told := script.last("interval"))]
     return [Part("three adverts", 3 * max(adverts)), Part("skew", 0.6),
             # one that takes longer is a finding
             Part("the slowest check, as often as it must fail", min(_LONGEST_CHECK, max(checks, default=0.0)))]
 
 
-def _cman(original: Original) -> list[Part]:
-    root = original.cluster_conf[1]
+def _cman(config: SourceConfig) -> list[Part]:
+    root = config.cluster_conf[1]
     totem = next(root.all("totem"), None)
 
     def milliseconds(word: str, otherwise: float) -> float:

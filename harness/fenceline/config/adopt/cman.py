@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from fenceline.config.adopt.cibview import Cib
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.original import File, Original
+from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.cibbuild import CibBuilder, Word, add, add_operation, add_pairs
 from fenceline.config.convert.cibvalues import seconds, shown
 from fenceline.config.convert.cman import membership
@@ -39,9 +39,9 @@ _SAID = {
 _NO_BEARING = ("logging", "logging_daemon", "fence", "clusternodes", "fencedevices", "failoverdomains", "resources")
 
 
-def on_pacemaker(original: Original, fates: Fates) -> Original:
+def on_pacemaker(config: SourceConfig, fates: Fates) -> SourceConfig:
     """``original`` with the CIB and the corosync.conf that say the same as its cluster.conf."""
-    source, root = original.cluster_conf
+    source, root = config.cluster_conf
     made = CibBuilder()
     members = {one.get("name"): one for block in root.all("clusternodes") for one in block.all("clusternode")}
     for name, one in members.items():
@@ -64,7 +64,7 @@ def on_pacemaker(original: Original, fates: Fates) -> Original:
             told = [shown(word, value) for word, value in one.attributes.items() if word not in known]
             if told:
                 fates.say(source.at(one.line), "left out", f"<{one.tag}> {', '.join(told)}")
-    return replace(original, cib=Cib(source, made.root), corosync=File(source, membership(root)))
+    return replace(config, cib=Cib(source, made.root), corosync=File(source, membership(root)))
 
 
 def _devices(made: CibBuilder, root: Element, members: dict[str, Element]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-from fenceline.config.adopt.handed import SERVICE, Handed
+from fenceline.config.adopt.handed import SERVICE, InputFile
 from fenceline.core.masking import one_line
 
 Kind = Literal["kept", "stood in", "translated", "left out"]
@@ -35,7 +35,7 @@ class Fates:
         return found + [(f"{name}:{line}", text) for (name, line), told in sorted(self.of.items())
                         for said, text in told if said == kind]
 
-    def lines(self, file: Handed) -> list[tuple[int, str, str, str]]:
+    def lines(self, file: InputFile) -> list[tuple[int, str, str, str]]:
         """[(line, its text, kind, what became of it)] of all lines of ``file`` that say something.
 
         A file of an unknown format that is left out is not quoted: it may have secrets in any form.

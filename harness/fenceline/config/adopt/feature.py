@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from fenceline.config.adopt.budget import Budget
-from fenceline.config.adopt.finding import Finding
+from fenceline.config.adopt.finding import Diagnostic
 from fenceline.core.masking import one_line
 from fenceline.judge.faultlog import serves_clients
 from fenceline.model.fencing import SBD
@@ -40,7 +40,7 @@ class Scenario:
     tags: tuple[str, ...] = ()
 
 
-def feature(topology: Topology, budget: Budget, findings: list[Finding]) -> str:
+def feature(topology: Topology, budget: Budget, findings: list[Diagnostic]) -> str:
     """The text of the feature file."""
     name, _ = _watched(topology)
     lines = [f"Feature: {topology.name}, its acceptance",
@@ -61,19 +61,19 @@ def feature(topology: Topology, budget: Budget, findings: list[Finding]) -> str:
     return "\n".join(map(one_line, lines))  # a line break in a name from input would begin a step
 
 
-def shows(finding: Finding) -> list[str]:
+def shows(finding: Diagnostic) -> list[str]:
     """The keys of the scenarios that show ``finding``."""
     if finding.node:
         return [f"power {finding.node}"]
     return list(dict.fromkeys(key for word, key in SHOWS if word in finding.shown_by))
 
 
-def shown_by(topology: Topology, budget: Budget, findings: list[Finding]) -> dict[str, list[Finding]]:
+def shown_by(topology: Topology, budget: Budget, findings: list[Diagnostic]) -> dict[str, list[Diagnostic]]:
     """{title of a scenario: the findings that it shows}."""
     return {one.title: shown for one, shown in _showing(topology, budget, findings)}
 
 
-def _showing(topology: Topology, budget: Budget, findings: list[Finding]) -> Iterator[tuple[Scenario, list[Finding]]]:
+def _showing(topology: Topology, budget: Budget, findings: list[Diagnostic]) -> Iterator[tuple[Scenario, list[Diagnostic]]]:
     """What ``topology`` offers, and the loss of each node of which ``findings`` say that it is not survived; each with
     the findings that it shows."""
     mistakes = [one for one in findings if not one.remark]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from fenceline.config.adopt.cibview import Primitive, short_name
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.convert.fencedevices import IPMI, hosts_in
 from fenceline.config.convert.names import identifier
@@ -36,16 +36,16 @@ def hosts(device: Primitive) -> list[str]:
     return hosts_in(listed, device.value("pcmk_host_map"))
 
 
-def single(original: Original, names: list[str]) -> str:
+def single(config: SourceConfig, names: list[str]) -> str:
     """The member that ``names`` are, as its machine is called; "" where they are several, or none."""
-    short = {name.split(".")[0] for name in names} & {name.split(".")[0] for name in original.members}
+    short = {name.split(".")[0] for name in names} & {name.split(".")[0] for name in config.members}
     return identifier(short.pop(), "node") if len(short) == 1 else ""
 
 
-def delays(original: Original) -> dict[str, float]:
+def delays(config: SourceConfig) -> dict[str, float]:
     """For how long the fencing of each member is put off (s): the longest of those of its devices."""
-    found = dict.fromkeys(original.members, 0.0)
-    for device in original.cib.devices if original.cib else ():
+    found = dict.fromkeys(config.members, 0.0)
+    for device in config.cib.devices if config.cib else ():
         text = device.value("pcmk_delay_base") or device.value("delay")
         told: dict[str, float] = {}
         if ":" in text:
@@ -72,16 +72,16 @@ def is_sbd(device: Primitive) -> bool:
     return device.type in _SBD
 
 
-def msgwait(original: Original) -> float | None:
+def msgwait(config: SourceConfig) -> float | None:
     """What the disks' headers say (s); None where nobody handed them over."""
-    told = [float(values["msgwait"].value) for _, values in original.sbd_dump if "msgwait" in values]
+    told = [float(values["msgwait"].value) for _, values in config.sbd_dump if "msgwait" in values]
     return max(told) if told else None
 
 
-def fencing_seconds(original: Original, device: Primitive) -> tuple[float, str]:
+def fencing_seconds(config: SourceConfig, device: Primitive) -> tuple[float, str]:
     """(the least that a reboot by ``device`` takes in s, how that comes about)."""
     if is_sbd(device):
-        wait = msgwait(original) or 10.0
+        wait = msgwait(config) or 10.0
         return round(1.2 * wait, 2), f"1.2 x msgwait {wait:g} s"
     login = _LOGINS.get(device.type, _LOGIN)
     wait = seconds(device.value("power_wait", "0")) or 0.0
@@ -90,15 +90,15 @@ def fencing_seconds(original: Original, device: Primitive) -> tuple[float, str]:
     return 2 * wait + 2 * login, sum_
 
 
-def usual_fencing(original: Original) -> tuple[float, str]:
+def usual_fencing(config: SourceConfig) -> tuple[float, str]:
     """(how long the fencing of a node usually takes in s, how that comes about), for the failover budget."""
-    devices = original.cib.devices if original.cib else []
+    devices = config.cib.devices if config.cib else []
     if any(is_sbd(one) for one in devices):
-        wait = msgwait(original)
+        wait = msgwait(config)
         return (wait, "msgwait") if wait else (10.0, "msgwait, which nobody told: 10 s assumed")
     if not devices:
         return 0.0, "no fencing"
-    needs = max(fencing_seconds(original, one)[0] for one in devices)
+    needs = max(fencing_seconds(config, one)[0] for one in devices)
     dump = max((seconds(one.value("timeout", "60")) or 60.0 for one in devices if one.type == "fence_kdump"),
                default=0.0)
     return dump + needs + _SWITCHING["ipmi"], ("the slowest device, and a server that goes off and on" if not dump else

@@ -11,7 +11,7 @@ from fenceline.config.adopt.cibview import Cib
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.fencetimes import ASK_ONLY, BY_KEYS, delays, is_sbd, msgwait
 from fenceline.config.adopt.layout import Layout
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.outlets import Outlets
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.core.errors import FencelineError
@@ -32,8 +32,8 @@ class Fencing:
     as members have them: none where something else makes it safe. ``luns`` are the disks of SBD's pills, ``links``
     {what a member calls one: what it is here}."""
 
-    def __init__(self, original: Original, layout: Layout, outlets: Outlets, fates: Fates, disks: list[str]) -> None:
-        self._original, self._cib, self._layout, self._outlets = original, original.cib, layout, outlets
+    def __init__(self, config: SourceConfig, layout: Layout, outlets: Outlets, fates: Fates, disks: list[str]) -> None:
+        self._original, self._cib, self._layout, self._outlets = config, config.cib, layout, outlets
         self._fates = fates
         self.luns: list[dict[str, Any]] = []
         self.links: dict[str, str] = {}

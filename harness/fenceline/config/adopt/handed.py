@@ -28,7 +28,7 @@ NO_TEXT = "no text"
 
 
 @dataclass(frozen=True, slots=True)
-class Handed:
+class InputFile:
     """A file. ``kind``: one of the importers', SBD_DUMP, SBD_SETTINGS, SERVICE (a daemon's own configuration, a
     script) or NO_TEXT; ``node``: whose it is, by the folder that it was in, where several hand over the same."""
 
@@ -55,13 +55,13 @@ class Handed:
         return None
 
 
-def lines(files: Iterable[Handed]) -> Iterator[tuple[Source, int, str]]:
+def lines(files: Iterable[InputFile]) -> Iterator[tuple[Source, int, str]]:
     """(file, line number, text) of every line; a file that several read is there once."""
     for source in {id(one.source): one.source for one in files}.values():
         yield from ((source, number, text) for number, text in enumerate(source.text.splitlines(), 1))
 
 
-def hand_over(paths: Sequence[str]) -> list[Handed]:
+def hand_over(paths: Sequence[str]) -> list[InputFile]:
     """All files of ``paths``, each with its kind. Names in messages are relative to the folder that they are all in.
 
     Raises:
@@ -70,7 +70,7 @@ def hand_over(paths: Sequence[str]) -> list[Handed]:
     return of_unpacked(sources_at(paths), paths)
 
 
-def of_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[Handed]:
+def of_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[InputFile]:
     """``hand_over`` for the ``sources`` that were already read from ``paths``."""
     if not sources:
         raise FencelineError(f"there is no file in {', '.join(paths)}")
@@ -89,7 +89,7 @@ def not_read(sources: Iterable[Source]) -> list[str]:
     return [f"{source.name}: not read: {source.why}" for source in sources if isinstance(source, NoText)]
 
 
-def of_sources(sources: Sequence[Source]) -> list[Handed]:
+def of_sources(sources: Sequence[Source]) -> list[InputFile]:
     """``sources``, each with its kind; a copy of another is left away.
 
     Raises:
@@ -118,12 +118,12 @@ def of_sources(sources: Sequence[Source]) -> list[Handed]:
         if unread := not_read(sources):
             raise FencelineError("\n  ".join((error.message, *unread)), error.detail)
         raise error
-    found: list[Handed] = []
+    found: list[InputFile] = []
     for source, kind in given:
         is_copy = kind in (*CIB, "corosync.conf") and any(one.kind == kind and one.source.text == source.text
                                                           for one in found)
         if not is_copy:
-            found.append(Handed(source, kind, _node(source, kind, given)))
+            found.append(InputFile(source, kind, _node(source, kind, given)))
     return found
 
 

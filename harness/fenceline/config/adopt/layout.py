@@ -13,7 +13,7 @@ from typing import Any
 from fenceline.config.adopt.cibview import Primitive
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.fencetimes import ADDRESS, SPEAK_IPMI, hosts
-from fenceline.config.adopt.original import Original, interfaces_of, nodes_of
+from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.draftparts import ELSEWHERE
 from fenceline.config.convert.names import identifier
@@ -30,10 +30,10 @@ _MACHINES = range(11, 61)  # usual numbers of members, storage hosts and the quo
 class Layout:
     """``names`` {member as the cluster has it: its machine}."""
 
-    def __init__(self, original: Original, fates: Fates) -> None:
-        self._original, self._fates = original, fates
+    def __init__(self, config: SourceConfig, fates: Fates) -> None:
+        self._original, self._fates = config, fates
         self.names = self._names()
-        self._nodes = {self._name_of(node): node for node in (nodes_of(original.corosync) if original.corosync else ())}
+        self._nodes = {self._name_of(node): node for node in (nodes_of(config.corosync) if config.corosync else ())}
         self.service: ipaddress.IPv4Network | None = None
         self.device: str | None = None
         self._vips: dict[str, ipaddress.IPv4Address] = {}

@@ -8,7 +8,7 @@ from typing import Any
 
 from fenceline.config.adopt.cibview import Primitive
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.drbd import import_drbd
 from fenceline.config.convert.names import identifier
@@ -18,18 +18,18 @@ class Mirrors:
     """``raw`` is storage.drbd; ``names`` {id of a drbd primitive: the resource that it is here}; ``none`` are the
     primitives whose resource can't be had: one that lies on another, or has more than two replicas."""
 
-    def __init__(self, original: Original, fates: Fates) -> None:
-        self._original = original
+    def __init__(self, config: SourceConfig, fates: Fates) -> None:
+        self._original = config
         self._draft = Draft("x", "x")
-        for name in original.members:
+        for name in config.members:
             self._draft.node(name, "x")
-        if original.drbd:
-            import_drbd(self._draft, [one.source for one in original.drbd])
+        if config.drbd:
+            import_drbd(self._draft, [one.source for one in config.drbd])
             self._tell(fates)
-        primitives = [one for one in original.cib.resources if one.agent == "ocf:linbit:drbd"]
-        stacked = {block.value for file in original.drbd for block in file.root.all("resource")
+        primitives = [one for one in config.cib.resources if one.agent == "ocf:linbit:drbd"]
+        stacked = {block.value for file in config.drbd for block in file.root.all("resource")
                    if any(True for _ in block.all("stacked-on-top-of"))}
-        is_pair = len(original.members) == 2
+        is_pair = len(config.members) == 2
         self.none = frozenset(one.id for one in primitives if not is_pair or one.value("drbd_resource") in stacked)
         for one in primitives:
             if one.id in self.none:
@@ -37,8 +37,8 @@ class Mirrors:
                                                  "and demoted as it is" + ("" if is_pair else "; the disk is a LUN"))
         self.names = {one.id: self._draft.mirror(one.value("drbd_resource", "r0"), one.place)
                       for one in primitives if one.id not in self.none}
-        if self.names and not original.drbd:
-            place = next(one.place for one in original.cib.resources if one.id in self.names)
+        if self.names and not config.drbd:
+            place = next(one.place for one in config.cib.resources if one.id in self.names)
             fates.say(place, "stood in", "DRBD's own files are not handed over: its defaults, protocol C")
         self.raw: list[dict[str, Any]] = self._draft.raw["storage"].get("drbd", []) if is_pair else []
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fenceline.config.adopt.handed import SERVICE, Handed
+from fenceline.config.adopt.handed import SERVICE, InputFile
 from fenceline.config.convert.keepalivedtext import with_included
 from fenceline.config.convert.kinds import is_script
 from fenceline.config.convert.source import joined
@@ -15,11 +15,11 @@ from fenceline.config.convert.written import CIB
 from fenceline.config.convert.xmltree import parse_xml
 
 
-def newest(given: Sequence[Handed]) -> tuple[list[Handed], list[tuple[str, str]]]:
+def newest(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str, str]]]:
     """(``given`` without those that say the same in an older, or another, way, [(one of these, why nobody reads it)]):
     of several CIBs the newest, of a CIB and the crm text or pcs commands of it the CIB. Several files of text are one,
     and those that keepalived includes are in the one that does."""
-    def version(one: Handed) -> tuple[int, ...]:
+    def version(one: InputFile) -> tuple[int, ...]:
         head = one.source.text[:4000]
         told = (re.search(rf'\b{word}="(\d+)"', head) for word in ("admin_epoch", "epoch", "num_updates"))
         return tuple(int(match[1]) if match else 0 for match in told)
@@ -45,7 +45,7 @@ def newest(given: Sequence[Handed]) -> tuple[list[Handed], list[tuple[str, str]]
     for kind in ("crm", "pcs"):
         told = [one for one in files if one.kind == kind]
         if len(told) > 1:
-            made = Handed(joined([one.source for one in told]), kind)
+            made = InputFile(joined([one.source for one in told]), kind)
             files = [made if one is told[0] else one for one in files if one is told[0] or one.kind != kind]
     return files, left
 
@@ -61,7 +61,7 @@ _TELLS = re.compile(
 _WHERE = re.compile(r"(#!.*\n)?\s*#\s*/\w\S*/\S")
 
 
-def _without_helpers(given: Sequence[Handed]) -> list[Handed]:
+def _without_helpers(given: Sequence[InputFile]) -> list[InputFile]:
     """``given``, of which scripts that only stop, move and start what another file says the cluster runs (for a backup,
     an update, a power cut) are a service's own, as any other script."""
     of_cluster = [one for one in given if one.kind in CIB]
@@ -69,14 +69,14 @@ def _without_helpers(given: Sequence[Handed]) -> list[Handed]:
                and not _TELLS.search(re.sub(r"^\s*#.*", "", one.source.text, flags=re.MULTILINE))]
     rest = [one for one in of_cluster if one not in helpers]
 
-    def is_helper(one: Handed) -> bool:
+    def is_helper(one: InputFile) -> bool:
         # what stands in a second script of the same tool may be the end of the first, unless it says where it lies
         return one in helpers and (bool(_WHERE.match(one.source.text)) or any(
             other.kind != one.kind or (one.kind == "crm" and not is_script(other.source)) for other in rest))
     return [replace(one, kind=SERVICE) if rest and is_helper(one) else one for one in given]
 
 
-def _newest_of_cman(files: list[Handed], left: list[tuple[str, str]]) -> list[Handed]:
+def _newest_of_cman(files: list[InputFile], left: list[tuple[str, str]]) -> list[InputFile]:
     """``files`` with the newest of several nodes' cluster.conf; those of two clusters stay."""
     told = [(one, parse_xml(one.source)) for one in files if one.kind == "cluster.conf"]
     if len({root.get("name") for _, root in told}) != 1:

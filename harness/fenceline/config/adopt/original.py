@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from fenceline.config.adopt.allow_lists import check_names
 from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.handed import CIB_WANTED, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, Handed, only_there
+from fenceline.config.adopt.handed import CIB_WANTED, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, InputFile, only_there
 from fenceline.config.adopt.newest import newest
 from fenceline.config.adopt.ownwords import by_crm, by_pcs
 from fenceline.config.adopt.plainfiles import (
@@ -65,10 +65,10 @@ class File:
 
 
 @dataclass(slots=True)
-class Original:
+class SourceConfig:
     """``files`` in the order in which they were handed over; the rest is None or empty where nothing says it."""
 
-    files: list[Handed]
+    files: list[InputFile]
     cib: Cib | None = None
     #: [(file, why nobody reads it)]: another one says the same.
     same: list[tuple[str, str]] = field(default_factory=list)
@@ -92,7 +92,7 @@ class Original:
     cluster_conf: tuple[Source, Element] | None = None
     sbd_settings: Settings | None = None
     sbd_dump: list[tuple[str, dict[str, Told]]] = field(default_factory=list)
-    own: list[Handed] = field(default_factory=list)
+    own: list[InputFile] = field(default_factory=list)
     #: (what a node is called in a list, what all others call it, the place): it has the second name here.
     renamed: tuple[str, str, str] | None = None
 
@@ -138,9 +138,9 @@ class Original:
 class OnlyMembersError(FencelineError):
     """Only a corosync.conf was handed over; ``original`` is what it says."""
 
-    def __init__(self, message: str, original: Original) -> None:
+    def __init__(self, message: str, config: SourceConfig) -> None:
         super().__init__(message)
-        self.original = original
+        self.original = config
 
 
 def nodes_of(corosync: File) -> list[Directive]:
@@ -158,17 +158,17 @@ def _node_name(node: Directive) -> str:
     return values.get("name") or values.get("ring0_addr", "")
 
 
-def read_original(files: Sequence[Handed], tools: Tools | None = None) -> Original:
+def read_original(files: Sequence[InputFile], tools: Tools | None = None) -> SourceConfig:
     """The cluster that ``files`` are of. crm text and pcs commands are read by crmsh and pcs where there are ``tools``,
     by readers of ours where not.
 
     Raises:
         FencelineError: one can't be read, they are of two clusters, or what tells the services is missing.
     """
-    original = Original([one for one in files if one.kind != NO_TEXT])
-    original.same += [(one.name, one.source.why) for one in files if one.kind == NO_TEXT]
-    files, same = newest(original.files)
-    original.same += same
+    config = SourceConfig([one for one in files if one.kind != NO_TEXT])
+    config.same += [(one.name, one.source.why) for one in files if one.kind == NO_TEXT]
+    files, same = newest(config.files)
+    config.same += same
     kinds = {one.kind for one in files}
     if kinds & set(CIB):  # heartbeat's messages below Pacemaker
         kinds.discard("ha.cf")
@@ -181,68 +181,68 @@ def read_original(files: Sequence[Handed], tools: Tools | None = None) -> Origin
                              "files of one")
     # the nodes are in corosync.conf, where a script of pcs commands does not set the cluster up
     for one in sorted(files, key=lambda one: one.kind in CIB):
-        _read(original, one, tools, [each.kind for each in files].count(one.kind) == 1)
-    if original.cib is not None and original.ha_cf:
-        _on_heartbeat(original)
-    if original.cib is not None and original.cluster_conf is not None:
-        source, root = original.cluster_conf
-        original.corosync = original.corosync or File(source, membership(root))
-        original.cluster_conf = None
-    _check_whole(original)
-    if original.cib is not None:
-        told, at = (original.corosync.root, original.corosync.at) if original.corosync else (None, str)
-        original.renamed = renamed(original.cib, original.members, told, at)
-    return original
+        _read(config, one, tools, [each.kind for each in files].count(one.kind) == 1)
+    if config.cib is not None and config.ha_cf:
+        _on_heartbeat(config)
+    if config.cib is not None and config.cluster_conf is not None:
+        source, root = config.cluster_conf
+        config.corosync = config.corosync or File(source, membership(root))
+        config.cluster_conf = None
+    _check_whole(config)
+    if config.cib is not None:
+        told, at = (config.corosync.root, config.corosync.at) if config.corosync else (None, str)
+        config.renamed = renamed(config.cib, config.members, told, at)
+    return config
 
 
-def _read(original: Original, one: Handed, tools: Tools | None, is_alone: bool) -> None:
+def _read(config: SourceConfig, one: InputFile, tools: Tools | None, is_alone: bool) -> None:
     source = one.source
     if one.kind in ("crm", "pcs", SERVICE):
-        original.sbd_dump += written_headers(source)
-        original.sbd_settings = original.sbd_settings or commanded(source)
+        config.sbd_dump += written_headers(source)
+        config.sbd_settings = config.sbd_settings or commanded(source)
     if one.kind in CIB:
-        if original.cib is not None:
-            raise FencelineError(f"{original.cib.source.name} and {source.name} are both a configuration of Pacemaker: "
+        if config.cib is not None:
+            raise FencelineError(f"{config.cib.source.name} and {source.name} are both a configuration of Pacemaker: "
                                  "hand over one")
-        original.cib = _cib(original, one, tools)
+        config.cib = _cib(config, one, tools)
     elif one.kind == "corosync.conf":
         read = File(source, parse_corosync(source), one.node)
-        if original.corosync is None or original.corosync.source.text == "":
-            original.corosync = read
+        if config.corosync is None or config.corosync.source.text == "":
+            config.corosync = read
         else:
-            original.other_corosync.append(read)
+            config.other_corosync.append(read)
     elif one.kind == "drbd.conf":
-        original.drbd.append(File(source, parse_blocks(source, "#", by_line=False)))
+        config.drbd.append(File(source, parse_blocks(source, "#", by_line=False)))
     elif one.kind == "keepalived.conf":
-        original.keepalived += [File(told, parse_blocks(told, "#!", by_line=True), name or one.node)
+        config.keepalived += [File(told, parse_blocks(told, "#!", by_line=True), name or one.node)
                                 for name, told in directors_of(source, is_alone)]
     elif one.kind in ("ha.cf", "haresources", "authkeys"):
-        getattr(original, one.kind.replace(".", "_")).append(settings_of(one, one.kind == "haresources"))
+        getattr(config, one.kind.replace(".", "_")).append(settings_of(one, one.kind == "haresources"))
     elif one.kind == "cluster.conf":
-        if original.cluster_conf is not None:
-            raise FencelineError(f"{original.cluster_conf[0].name} and {source.name} are both a cluster.conf: hand "
+        if config.cluster_conf is not None:
+            raise FencelineError(f"{config.cluster_conf[0].name} and {source.name} are both a cluster.conf: hand "
                                  "over one")
-        original.cluster_conf = (source, parse_xml(source))
+        config.cluster_conf = (source, parse_xml(source))
     elif one.kind == SBD_SETTINGS:
-        original.sbd_settings = sysconfig_of(one)
+        config.sbd_settings = sysconfig_of(one)
     elif one.kind == SBD_DUMP:
-        original.sbd_dump += dumped_headers(source)
+        config.sbd_dump += dumped_headers(source)
     else:
-        original.own.append(one)
+        config.own.append(one)
 
 
-def _on_heartbeat(original: Original) -> None:
+def _on_heartbeat(config: SourceConfig) -> None:
     """Pacemaker on heartbeat's messages: ha.cf is in the place of corosync.conf, and haresources is nobody's."""
     draft = Draft("x", "x")
-    one = original.ha_cf[0]
-    if original.corosync is None:
-        original.corosync = File(one.source, messaging(draft, one.source), one.node)
-        original.unread += [note for note in draft.notes if "not expressed" in note]
-    original.same += [(other.source.name, "with crm in ha.cf nobody reads it") for other in original.haresources]
-    original.ha_cf, original.haresources = [], []
+    one = config.ha_cf[0]
+    if config.corosync is None:
+        config.corosync = File(one.source, messaging(draft, one.source), one.node)
+        config.unread += [note for note in draft.notes if "not expressed" in note]
+    config.same += [(other.source.name, "with crm in ha.cf nobody reads it") for other in config.haresources]
+    config.ha_cf, config.haresources = [], []
 
 
-def _cib(original: Original, one: Handed, tools: Tools | None) -> Cib:
+def _cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
     if one.kind == "cib":
         root = modernised(parse_xml(one.source))
         found = root if root.tag == "configuration" else root.first("configuration")
@@ -257,33 +257,33 @@ def _cib(original: Original, one: Handed, tools: Tools | None) -> Cib:
     draft = Draft("x", "x")
     if one.kind == "pcs config":
         root, votes = read_config(draft, one.source)
-        if votes is not None and original.corosync is None:
-            original.corosync = File(one.source, votes)
-        original.unread += draft.notes
+        if votes is not None and config.corosync is None:
+            config.corosync = File(one.source, votes)
+        config.unread += draft.notes
         return Cib(one.source, root, by_pcs=True)
     if one.kind == "crm":
-        root, setup = read_crm(draft, one.source, original.members), None
+        root, setup = read_crm(draft, one.source, config.members), None
     else:
-        root, setup = read_pcs(draft, one.source, members=original.members)
-        if setup is not None and original.corosync is None:
-            original.corosync = File(one.source, setup)
+        root, setup = read_pcs(draft, one.source, members=config.members)
+        if setup is not None and config.corosync is None:
+            config.corosync = File(one.source, setup)
     # what it says is read as sysconfig of sbd is
     notes = [note for note in draft.notes if "pcs stonith sbd enable" not in note]
     check_names(one.source, root)
     tool = "crmsh" if one.kind == "crm" else "pcs"
     if tools is None:
-        original.read_by = f"our own reader: {tool} itself needs the guest image and the sandbox (fenceline doctor)"
+        config.read_by = f"our own reader: {tool} itself needs the guest image and the sandbox (fenceline doctor)"
     else:
         try:
-            root, notes = _by_its_own(original, one, tools, root, notes)
-            original.read_by = f"{tool} of the guest image"
+            root, notes = _by_its_own(config, one, tools, root, notes)
+            config.read_by = f"{tool} of the guest image"
         except ToolsError as error:
-            original.read_by = f"our own reader: {tool} could not be asked: {error}"
-    original.unread += notes
+            config.read_by = f"our own reader: {tool} could not be asked: {error}"
+    config.unread += notes
     return Cib(one.source, root, by_pcs=one.kind == "pcs")
 
 
-def _by_its_own(original: Original, one: Handed, tools: Tools, own: Element,
+def _by_its_own(config: SourceConfig, one: InputFile, tools: Tools, own: Element,
                 notes: list[str]) -> tuple[Element, list[str]]:
     """(what the cluster's own tool makes of ``one``, what of it is left out).
 
@@ -292,54 +292,54 @@ def _by_its_own(original: Original, one: Handed, tools: Tools, own: Element,
     """
     if one.kind == "crm":
         asked = {number for number, _ in statements(one.source)}
-        read = by_crm(tools, one.source, own, original.members)
+        read = by_crm(tools, one.source, own, config.members)
     else:
         calls = pcs_calls(one.source)
         asked = {call.line for call in calls if not call.is_of_setup}
-        read = by_pcs(tools, one.source, calls, original.members or [
+        read = by_pcs(tools, one.source, calls, config.members or [
             node.get("uname") for block in own.all("nodes") for node in block.all("node")], own)
     unread = {note.partition(": ")[0] for note in notes}
     for place, words in read.withheld:
         if place not in unread:  # our reader knows it, so the tool's CIB would lack something
             raise ToolsError(f"{place}: {words}")
-    original.against += read.against
+    config.against += read.against
     lost = [(place, words) for place, words in read.refused if one.kind == "crm" or place in unread]
     if len(lost) < len(read.refused):
         # what an older release took, and our reader knows
-        original.outdated += [one for one in read.refused if one not in lost]
+        config.outdated += [one for one in read.refused if one not in lost]
         return own, notes
     kept = [note for note in notes if not any(note.startswith(f"{one.source.at(line)}: ") for line in asked)]
     return read.root, [*kept, *(f"{place}: {words}" for place, words in (*lost, *read.withheld))]
 
 
-def _addresses_only(original: Original) -> int:
+def _addresses_only(config: SourceConfig) -> int:
     """How many members there are of whom only the addresses are known; 0 where somebody names them."""
-    nodes = nodes_of(original.corosync) if original.corosync is not None else []
-    is_named = any(one.kind == "cib" for one in original.files) or not are_addresses(nodes)
-    return 0 if is_named or not set(original.members) <= {_node_name(one) for one in nodes} else len(nodes)
+    nodes = nodes_of(config.corosync) if config.corosync is not None else []
+    is_named = any(one.kind == "cib" for one in config.files) or not are_addresses(nodes)
+    return 0 if is_named or not set(config.members) <= {_node_name(one) for one in nodes} else len(nodes)
 
 
-def _check_whole(original: Original) -> None:
-    cib = original.cib
+def _check_whole(config: SourceConfig) -> None:
+    cib = config.cib
     if cib is not None:
         if not cib.primitives:
             told = f"{cib.source.name} has no resources: there is nothing that the cluster runs. Give {CIB_WANTED}"
-            raise FencelineError("\n  - ".join((told, *original.unread)))
-        addresses = _addresses_only(original)
-        if not original.members or addresses:
-            hosts = [host for one in original.drbd for block in one.root.all("resource") for on in block.all("on")
+            raise FencelineError("\n  - ".join((told, *config.unread)))
+        addresses = _addresses_only(config)
+        if not config.members or addresses:
+            hosts = [host for one in config.drbd for block in one.root.all("resource") for on in block.all("on")
                      for host in on.words[1:]]
-            original.named_by, names = mentioned(cib.root, dict.fromkeys(hosts), addresses)
+            config.named_by, names = mentioned(cib.root, dict.fromkeys(hosts), addresses)
             if names:
                 cib.name_nodes(names)
-        if not original.members:
+        if not config.members:
             told = (f"{cib.source.name} names no node, nor does another file: give a corosync.conf with a nodelist "
                     "along, or the CIB of a cluster that runs")
-            raise FencelineError("\n  - ".join((told, *original.unread)))
+            raise FencelineError("\n  - ".join((told, *config.unread)))
         return
-    if original.cluster_conf:
-        source, root = original.cluster_conf
-        if not original.members:
+    if config.cluster_conf:
+        source, root = config.cluster_conf
+        if not config.members:
             raise FencelineError(f"{source.name} has no <clusternode>: it names no member: give the whole file, as "
                                  "/etc/cluster/cluster.conf is on a node")
         if not has_services(root):
@@ -347,44 +347,44 @@ def _check_whole(original: Original) -> None:
                                  f"fenced, not what they run. If Pacemaker runs it, give {CIB_WANTED}, and "
                                  f"{source.name} along")
         return
-    if original.keepalived:
-        if not original.members:
-            parts = [f"{one.value}" for file in original.keepalived for one in file.root.all(*INCLUDES)]
-            raise FencelineError(f"{original.keepalived[0].source.name} has no vrrp_instance: there is no address that "
+    if config.keepalived:
+        if not config.members:
+            parts = [f"{one.value}" for file in config.keepalived for one in file.root.all(*INCLUDES)]
+            raise FencelineError(f"{config.keepalived[0].source.name} has no vrrp_instance: there is no address that "
                                  "could move. Give the file that has it, of each director" + (
                                      f", and what it includes: {', '.join(parts)}" if parts else ""))
         return
-    if original.ha_cf and runs_pacemaker(original.ha_cf[0].source):
-        raise FencelineError(f"{original.ha_cf[0].source.name} leaves the resources to Pacemaker (crm): what it "
+    if config.ha_cf and runs_pacemaker(config.ha_cf[0].source):
+        raise FencelineError(f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm): what it "
                              f"runs is in its CIB, and haresources is not read. Give {CIB_WANTED}, and ha.cf along")
-    if original.ha_cf and original.haresources:
+    if config.ha_cf and config.haresources:
         return
-    if original.ha_cf or original.haresources or original.authkeys:
-        for one in original.files if original.ha_cf else ():
+    if config.ha_cf or config.haresources or config.authkeys:
+        for one in config.files if config.ha_cf else ():
             if one.base == "haresources":
                 raise FencelineError(f"{one.name} has only comments: it names no service, nothing that the cluster "
                                      "runs")
-        there = ", ".join(one.name for one in original.files if one.kind != SERVICE)
+        there = ", ".join(one.name for one in config.files if one.kind != SERVICE)
         raise FencelineError(f"there is only {there}: hand over ha.cf and haresources together, best of each node")
-    if original.corosync is not None:
-        raise OnlyMembersError(_only_corosync(original), original)
-    raise FencelineError(only_there([one.name for one in original.files]) + _printed(original))
+    if config.corosync is not None:
+        raise OnlyMembersError(_only_corosync(config), config)
+    raise FencelineError(only_there([one.name for one in config.files]) + _printed(config))
 
 
-def _printed(original: Original) -> str:
+def _printed(config: SourceConfig) -> str:
     """Which files look like a configuration, and are none."""
-    return "".join(f"\n  {one.name} is what {tool} prints, and no configuration" for one in original.own
+    return "".join(f"\n  {one.name} is what {tool} prints, and no configuration" for one in config.own
                    if (tool := printed_by(one.source.text)))
 
 
-def _only_corosync(original: Original) -> str:
+def _only_corosync(config: SourceConfig) -> str:
     """What was understood, and what else is needed."""
-    corosync = original.corosync
+    corosync = config.corosync
     nodes = nodes_of(corosync)
     links = {one.name.rstrip(":") for node in nodes for one in node.body or ()
              if re.fullmatch(r"ring\d+_addr:?", one.name)}
     told = [f"cluster {name.value}" if (name := corosync.last("totem", "cluster_name")) else "a cluster without a name",
-            f"nodes {' and '.join(original.members) or 'not named'}",
+            f"nodes {' and '.join(config.members) or 'not named'}",
             "one link" if len(links) <= 1 else f"{len(links)} links"]
     if token := corosync.last("totem", "token"):
         told.append(f"token {int(token.value) / 1000:g} s" if token.value.isdigit() else f"token {token.value}")
@@ -395,4 +395,4 @@ def _only_corosync(original: Original) -> str:
         nodes and len(links) <= 1) else ""
     return (f"{corosync.source.name} tells who the members are and how they talk, not what they run. Understood: "
             f"{', '.join(told)}. Missing: resources, constraints and fencing. Give {CIB_WANTED}, and then both: "
-            f"fenceline adopt cib.xml {corosync.source.name}{single}{_printed(original)}")
+            f"fenceline adopt cib.xml {corosync.source.name}{single}{_printed(config)}")

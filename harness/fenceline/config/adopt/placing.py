@@ -7,7 +7,7 @@ from typing import Any
 
 from fenceline.config.adopt.cibview import Cib, Primitive
 from fenceline.config.adopt.layout import Layout
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 from fenceline.config.convert.xmltree import Element
 
@@ -44,23 +44,23 @@ def together(cib: Cib) -> dict[str, list[Primitive]]:
     return found
 
 
-def domain(original: Original, layout: Layout, parts: list[Primitive]) -> dict[str, Any]:
+def domain(config: SourceConfig, layout: Layout, parts: list[Primitive]) -> dict[str, Any]:
     """Where the service of ``parts`` may run, best first, whether it goes back there, by its locations and its
     stickiness."""
     units = {one.unit for one in parts}
-    told = scores(original, units | {one.id for one in parts})
-    members = original.members
+    told = scores(config, units | {one.id for one in parts})
+    members = config.members
     kept_off = {name for name in members if told.get(name, 0) < 0}  # where nothing else is left, too
-    beside = {(other, _is_promoted(one.get("with-rsc-role"))) for one in original.cib.constraints("rsc_colocation")
+    beside = {(other, _is_promoted(one.get("with-rsc-role"))) for one in config.cib.constraints("rsc_colocation")
               if points(one.get("score", "INFINITY")) >= INFINITY
-              for mine, other in original.cib.ties(one) if mine in units}
+              for mine, other in config.cib.ties(one) if mine in units}
     for clone, is_promoted in sorted(beside):
-        names = {clone, *(one.id for one in original.cib.units.get(clone, ()))}
-        anywhere, there = scores(original, names), scores(original, names, promoted=is_promoted)
-        for name in there if clone in original.cib.clones else ():  # it is preferred where the clone is promoted
+        names = {clone, *(one.id for one in config.cib.units.get(clone, ()))}
+        anywhere, there = scores(config, names), scores(config, names, promoted=is_promoted)
+        for name in there if clone in config.cib.clones else ():  # it is preferred where the clone is promoted
             more = -INFINITY if there[name] <= -INFINITY else there[name] - anywhere.get(name, 0)
             told[name] = max(-INFINITY, min(INFINITY, told.get(name, 0) + more))
-    opt_in = not original.cib.is_on("symmetric-cluster", True)
+    opt_in = not config.cib.is_on("symmetric-cluster", True)
     fit = [name for name in members if name not in kept_off and told.get(name, 0) > -INFINITY
            and (not opt_in or name in told)]
     order = sorted(fit or members, key=lambda name: -told.get(name, 0))
@@ -102,35 +102,35 @@ def _attributes(cib: Cib) -> set[str]:
     return {word for node in cib.nodes.values() for word in cib.settings(node, "instance_attributes")}
 
 
-def kept_down(original: Original, layout: Layout) -> list[str]:
+def kept_down(config: SourceConfig, layout: Layout) -> list[str]:
     """The resources and members that the configuration itself keeps down: stopped or let go by hand, banned from
     everywhere, in standby or maintenance; and the clones, which have an instance on such a member."""
-    cib, found = original.cib, []
+    cib, found = config.cib, []
     for name, node in cib.nodes.items():
         told = cib.settings(node, "instance_attributes")
         if any(is_true(told, word, False) for word in ("standby", "maintenance")):
             found.append(layout.names[name])
     with_clones = bool(found)
     for one in cib.primitives:
-        banned = not allowed(original, {one.id, *(outer.get("id") for outer in one.above)})
+        banned = not allowed(config, {one.id, *(outer.get("id") for outer in one.above)})
         stopped = one.meta.get("target-role", ("", ""))[0].lower() == "stopped"
         if banned or stopped or not is_true(one.meta, "is-managed", True) or (with_clones and one.cloned):
             found.append(one.id)
     return found
 
 
-def scores(original: Original, names: set[str], with_left: bool = False, promoted: bool = False) -> dict[str, int]:
+def scores(config: SourceConfig, names: set[str], with_left: bool = False, promoted: bool = False) -> dict[str, int]:
     """{member: its score} for what is called one of ``names``, by its locations; those that a move or a ban left behind
     only ``with_left``, those of the ``promoted`` role only where it is asked for."""
     found: dict[str, int] = {}
-    for one in original.cib.constraints("rsc_location"):
-        if original.cib.located(one) & names and (with_left or not is_left(one)) and (
+    for one in config.cib.constraints("rsc_location"):
+        if config.cib.located(one) & names and (with_left or not is_left(one)) and (
                 promoted or not is_of_promoted(one)):
-            for node, score in _where(original.cib, one):
+            for node, score in _where(config.cib, one):
                 found[node] = max(-INFINITY, min(INFINITY, found.get(node, 0) + score))
-    only = {node for one in original.cib.constraints("rsc_location") if one.get("resource-discovery") == "exclusive"
-            and original.cib.located(one) & names for node, _ in _where(original.cib, one)}
-    return found | dict.fromkeys(set(original.members) - only if only else (), -INFINITY)
+    only = {node for one in config.cib.constraints("rsc_location") if one.get("resource-discovery") == "exclusive"
+            and config.cib.located(one) & names for node, _ in _where(config.cib, one)}
+    return found | dict.fromkeys(set(config.members) - only if only else (), -INFINITY)
 
 
 def is_left(location: Element) -> bool:
@@ -147,20 +147,20 @@ def _is_promoted(role: str) -> bool:
     return role.lower() in ("master", "promoted")
 
 
-def allowed(original: Original, names: set[str], promoted: bool = False) -> list[str]:
+def allowed(config: SourceConfig, names: set[str], promoted: bool = False) -> list[str]:
     """The members on which what is called one of ``names`` may run, or be ``promoted``: any score below 0 keeps it
     away, but one of the promoted role, to which the agent's own is added."""
-    told = scores(original, names, with_left=True)
-    there = scores(original, names, with_left=True, promoted=True) if promoted else {}
-    opt_in = not original.cib.is_on("symmetric-cluster", True)
-    return [name for name in original.members if told.get(name, -1 if opt_in else 0) >= 0
+    told = scores(config, names, with_left=True)
+    there = scores(config, names, with_left=True, promoted=True) if promoted else {}
+    opt_in = not config.cib.is_on("symmetric-cluster", True)
+    return [name for name in config.members if told.get(name, -1 if opt_in else 0) >= 0
             and there.get(name, 0) > -INFINITY]
 
 
-def lets_nobody(original: Original) -> bool:
+def lets_nobody(config: SourceConfig) -> bool:
     """Whether nothing may run anywhere, as symmetric-cluster is off, and no location lets it."""
-    return not original.cib.is_on("symmetric-cluster", True) and not any(
-        score >= 0 for one in original.cib.constraints("rsc_location") for _, score in _where(original.cib, one))
+    return not config.cib.is_on("symmetric-cluster", True) and not any(
+        score >= 0 for one in config.cib.constraints("rsc_location") for _, score in _where(config.cib, one))
 
 
 def bonds(cib: Cib, service: str, own: dict[str, str]) -> dict[str, Any]:

@@ -7,7 +7,7 @@ import functools
 import re
 from dataclasses import dataclass, field
 
-from fenceline.config.adopt.handed import Handed
+from fenceline.config.adopt.handed import InputFile
 from fenceline.config.convert.cibbuild import logical_lines
 from fenceline.config.convert.source import Source
 
@@ -47,7 +47,7 @@ class Settings:
         return [(line, words[1:]) for line, words in self.lines if words[0].lower() == word]
 
 
-def settings_of(one: Handed, continues: bool) -> Settings:
+def settings_of(one: InputFile, continues: bool) -> Settings:
     """A file of lines; one of them ``continues`` after a backslash."""
     found: list[tuple[int, tuple[str, ...]]] = []
     words: list[str] = []
@@ -62,7 +62,7 @@ def settings_of(one: Handed, continues: bool) -> Settings:
     return Settings(one.source, one.node, tuple(found))
 
 
-def sysconfig_of(one: Handed) -> Settings:
+def sysconfig_of(one: InputFile) -> Settings:
     """A file of ``NAME=value``, as a shell reads it."""
     found = []
     for number, line in enumerate(one.source.text.splitlines(), 1):
@@ -121,13 +121,13 @@ class Ini:
     """A file of ``[section]`` and ``word = value``. ``told``: {(section, word): (value, its place)}; ``heads``:
     {section: its place}"""
 
-    file: Handed
+    file: InputFile
     told: dict[tuple[str, str], tuple[str, str]] = field(default_factory=dict)
     heads: dict[str, str] = field(default_factory=dict)
 
 
 @functools.lru_cache(maxsize=64)  # many rules ask for the same file
-def read_ini(file: Handed) -> Ini:
+def read_ini(file: InputFile) -> Ini:
     """``file``; words in small letters, a later one takes an earlier one's place."""
     found, section = Ini(file), ""
     for number, line in enumerate(file.source.text.splitlines(), 1):

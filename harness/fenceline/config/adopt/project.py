@@ -19,9 +19,9 @@ from fenceline.config.adopt.cman import on_pacemaker
 from fenceline.config.adopt.corosyncwriter import corosync_text
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.feature import feature, shown_by
-from fenceline.config.adopt.finding import Finding, find
-from fenceline.config.adopt.handed import NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, Handed, not_read
-from fenceline.config.adopt.original import OnlyMembersError, Original, read_original
+from fenceline.config.adopt.finding import Diagnostic, find
+from fenceline.config.adopt.handed import NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, InputFile, not_read
+from fenceline.config.adopt.original import OnlyMembersError, SourceConfig, read_original
 from fenceline.config.adopt.ownwords import verified
 from fenceline.config.adopt.project_paths import inert, is_active, is_guest_path
 from fenceline.config.adopt.shape import Shape, check
@@ -57,7 +57,7 @@ __pycache__/
 """
 
 
-def make_project(files: list[Handed], name: str | None = None, given: str | None = None,
+def make_project(files: list[InputFile], name: str | None = None, given: str | None = None,
                  stood_in: frozenset[str] = frozenset(), tools: Tools | None = None) -> Project:
     """The project of the cluster that ``files`` are of; ``given`` is its failover budget, ``stood_in`` are resources to
     be stood in for although they could run; ``tools``, where there are any, read crm text and pcs commands, and say
@@ -79,55 +79,55 @@ def make_project(files: list[Handed], name: str | None = None, given: str | None
     return project
 
 
-def _adopt(files: list[Handed], name: str | None, given: str | None, stood_in: frozenset[str],
+def _adopt(files: list[InputFile], name: str | None, given: str | None, stood_in: frozenset[str],
            tools: Tools | None) -> Project:
     """``make_project`` of ``files`` without secrets, and without ``config/``."""
     try:
-        original = read_original(files, tools)
+        config = read_original(files, tools)
     except OnlyMembersError as error:
         raise _with_findings(error, find(error.original, _USUAL_BUDGET)) from error
-    its_budget = budget(original, given)
-    findings = [replace(one, text=one_line(one.text)) for one in find(original, its_budget.total)]
+    its_budget = budget(config, given)
+    findings = [replace(one, text=one_line(one.text)) for one in find(config, its_budget.total)]
     try:
-        return _project(original, name, its_budget, findings, stood_in, tools)
+        return _project(config, name, its_budget, findings, stood_in, tools)
     except FencelineError as error:
         raise _with_findings(error, findings) from error
 
 
-def _with_findings(error: FencelineError, findings: list[Finding]) -> FencelineError:
+def _with_findings(error: FencelineError, findings: list[Diagnostic]) -> FencelineError:
     """``error``, and what can be seen in the text all the same."""
     told = "".join(f"\n  {one.place}: {one.text}" for one in findings if not one.remark)
     return FencelineError(f"{error.message}\nWhat can be seen in the text all the same:{told}",
                           error.detail) if told else error
 
 
-def _project(original: Original, name: str | None, its_budget: Budget, findings: list[Finding],
+def _project(config: SourceConfig, name: str | None, its_budget: Budget, findings: list[Diagnostic],
              stood_in: frozenset[str], tools: Tools | None) -> Project:
     fates = Fates()
-    for same, why in original.same:
+    for same, why in config.same:
         fates.say(same, "left out", why)
-    for text in original.unread:
+    for text in config.unread:
         place, _, told = text.partition(": ")
         fates.say(place, "left out", told)
-    for place, told in original.outdated:
+    for place, told in config.outdated:
         fates.say(place, "kept", f"{told}: read as its older release took it")
-    called = name or _name(original)
-    running = on_pacemaker(original, fates) if original.cluster_conf is not None else original
+    called = name or _name(config)
+    running = on_pacemaker(config, fates) if config.cluster_conf is not None else config
     if running.cib is None:
-        raw, made, questions = translate(original, called, its_budget, fates), {}, []
-        topology = topology_of(raw, original.files[0].name)
+        raw, made, questions = translate(config, called, its_budget, fates), {}, []
+        topology = topology_of(raw, config.files[0].name)
     else:
         raw, made, questions, topology = _of_a_cib(running, called, its_budget, fates, stood_in,
                                                       _blamed(running, findings))
     _own_files(running, fates, made)
-    project = Project(original, topology, its_budget, findings, fates, questions)
-    project.refused = list(original.against)
-    if tools is not None and original.cib is not None:
+    project = Project(config, topology, its_budget, findings, fates, questions)
+    project.refused = list(config.against)
+    if tools is not None and config.cib is not None:
         try:
-            project.refused += verified(tools, original.cib.source, original.cib.original, made["adopted/cib.xml"][0],
+            project.refused += verified(tools, config.cib.source, config.cib.original, made["adopted/cib.xml"][0],
                                        made.get("adopted/corosync.conf", ("", 0))[0])
         except ToolsError as error:
-            project.refused += [(original.cib.source.name, f"crm_verify could not be asked: {error}")]
+            project.refused += [(config.cib.source.name, f"crm_verify could not be asked: {error}")]
     project.files = made | {
         f"topologies/{topology.name}.yaml": (_head(its_budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
         "features/acceptance.feature": (feature(topology, its_budget, findings), 0o644),
@@ -136,16 +136,16 @@ def _project(original: Original, name: str | None, its_budget: Budget, findings:
     return project
 
 
-def _blamed(original: Original, findings: list[Finding]) -> frozenset[str]:
+def _blamed(config: SourceConfig, findings: list[Diagnostic]) -> frozenset[str]:
     """The resources whose death is not noticed, or not mended: what is asked is to die."""
-    return frozenset(one.id for one in original.cib.resources for told in findings
+    return frozenset(one.id for one in config.cib.resources for told in findings
                      if not told.remark and "is killed" in told.shown_by and re.match(
                          rf"{re.escape(one.id)}[: ]", told.text))
 
 
 def _data(project: Project) -> str:
     """What the report needs of all this."""
-    def told(one: Finding) -> dict[str, Any]:
+    def told(one: Diagnostic) -> dict[str, Any]:
         return asdict(one) | {"lines": [_line(project.original, place) for place in one.places]}
     fates = {kind: [[place, text] for place, text in project.fates.all(kind)]
              for kind in ("kept", "translated", "stood in", "left out")}
@@ -167,10 +167,10 @@ def _masked(data: Any) -> Any:
     return mask(data) if isinstance(data, str) else data
 
 
-def _line(original: Original, place: str) -> str:
+def _line(config: SourceConfig, place: str) -> str:
     """The text of a line."""
     name, _, number = place.rpartition(":")
-    for one in original.files:
+    for one in config.files:
         lines = one.source.text.splitlines()
         if one.name == name and number.isdigit() and 1 <= int(number) <= len(lines):
             return lines[int(number) - 1].strip()
@@ -182,54 +182,54 @@ def _head(its_budget: Budget) -> str:
             f"# failover_budget: {one_line(its_budget.shown())}\n")
 
 
-def _name(original: Original) -> str:
+def _name(config: SourceConfig) -> str:
     """What the cluster calls itself."""
-    if original.corosync is not None and (told := original.corosync.last("totem", "cluster_name")):
+    if config.corosync is not None and (told := config.corosync.last("totem", "cluster_name")):
         return told.value
-    told = original.option("cluster-name")
+    told = config.option("cluster-name")
     if told:
         return told.value
-    if original.cluster_conf is not None and original.cluster_conf[1].get("name"):
-        return original.cluster_conf[1].get("name")
+    if config.cluster_conf is not None and config.cluster_conf[1].get("name"):
+        return config.cluster_conf[1].get("name")
     return "adopted"
 
 
-def _of_a_cib(original: Original, name: str, its_budget: Budget, fates: Fates, stood_in: frozenset[str],
+def _of_a_cib(config: SourceConfig, name: str, its_budget: Budget, fates: Fates, stood_in: frozenset[str],
               blamed: frozenset[str]) -> tuple[dict[str, Any], dict[str, tuple[str, int]],
                                                list[tuple[str, str, str]], Topology]:
-    check_names(original.cib.source, original.cib.original)
-    check(original.cib)
-    known = {one.id for one in original.cib.resources}
+    check_names(config.cib.source, config.cib.original)
+    check(config.cib)
+    known = {one.id for one in config.cib.resources}
     if stood_in - known:
         raise FencelineError(f"--stand-in {', '.join(sorted(stood_in - known))}: no such resource; there are "
                              f"{', '.join(sorted(known))}")
-    shape = Shape(original, name, its_budget, fates, stood_in, blamed)
-    topology = topology_of(shape.raw, original.cib.source.name)
+    shape = Shape(config, name, its_budget, fates, stood_in, blamed)
+    topology = topology_of(shape.raw, config.cib.source.name)
     writer = CibWriter(shape, fates)
     made = {"adopted/cib.xml": (writer.text, 0o600)}
-    if original.corosync is not None:
-        made["adopted/corosync.conf"] = (corosync_text(original.corosync, shape.layout, topology, fates), 0o644)
+    if config.corosync is not None:
+        made["adopted/corosync.conf"] = (corosync_text(config.corosync, shape.layout, topology, fates), 0o644)
     else:
-        fates.say(original.cib.source.name, "kept", "as it is; timing, votes and links are not in it: those of a "
+        fates.say(config.cib.source.name, "kept", "as it is; timing, votes and links are not in it: those of a "
                                                     "corosync.conf of ours")
-        shape.questions.append((original.cib.source.name, "What does corosync.conf say of token, votes and links?",
+        shape.questions.append((config.cib.source.name, "What does corosync.conf say of token, votes and links?",
                                 f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link: hand it "
                                 "over"))
-    if original.named_by:
-        shape.questions.append((original.cib.source.name, "Who are the members? No file lists them.",
-                                f"{', '.join(original.members)}, as {original.named_by} name them"))
+    if config.named_by:
+        shape.questions.append((config.cib.source.name, "Who are the members? No file lists them.",
+                                f"{', '.join(config.members)}, as {config.named_by} name them"))
     for path, told in writer.files.items():
         made[f"adopted/files{path}"] = told
-    setup = [*writer.setup, *_pages_setup(shape.volumes.pages), *_daemons_setup(original),
-             *_locks_setup(original, topology), *_tickets_setup(original, fates)]
+    setup = [*writer.setup, *_pages_setup(shape.volumes.pages), *_daemons_setup(config),
+             *_locks_setup(config, topology), *_tickets_setup(config, fates)]
     if setup:
         made["adopted/setup.sh"] = ("#!/bin/sh\n" + "\n".join(setup) + "\n", 0o755)
     return shape.raw, made, shape.questions, topology
 
 
-def _daemons_setup(original: Original) -> list[str]:
+def _daemons_setup(config: SourceConfig) -> list[str]:
     """What lets a daemon's own files take effect, and say who answers."""
-    types = {one.type for one in original.cib.resources}
+    types = {one.type for one in config.cib.resources}
     lines = []
     if types & {"apache", "apache2"}:
         lines += ["mkdir -p /var/log/apache2 /run/apache2 /etc/apache2/conf-enabled /etc/apache2/mods-enabled",
@@ -242,14 +242,14 @@ def _daemons_setup(original: Original) -> list[str]:
     if "nginx" in types:
         lines += ["mkdir -p /var/lib/nginx /var/log/nginx /etc/nginx/conf.d",
                   "printf 'add_header X-Node $hostname always;\\n' > /etc/nginx/conf.d/fenceline.conf"]
-        if any("nginx" in (one.on_node or "") for one in original.own):
+        if any("nginx" in (one.on_node or "") for one in config.own):
             lines.append("rm -f /etc/nginx/sites-enabled/default")
     return lines
 
 
-def _locks_setup(original: Original, topology: Topology) -> list[str]:
+def _locks_setup(config: SourceConfig, topology: Topology) -> list[str]:
     """Where something else than Pacemaker starts the lock manager, systemd does here."""
-    if not topology.cluster_mountpoints or any(one.type == "controld" for one in original.cib.resources):
+    if not topology.cluster_mountpoints or any(one.type == "controld" for one in config.cib.resources):
         return []
     return ["(until corosync-quorumtool -s; do sleep 1; done; systemctl start dlm) </dev/null >/dev/null 2>&1 &"]
 
@@ -269,31 +269,31 @@ def _pages_setup(pages: dict[str, dict[str, str]]) -> list[str]:
     return lines
 
 
-def _tickets_setup(original: Original, fates: Fates) -> list[str]:
+def _tickets_setup(config: SourceConfig, fates: Fates) -> list[str]:
     """This site has its tickets: nobody else is there who could."""
     lines = []
-    for one in original.cib.constraints("rsc_ticket"):
+    for one in config.cib.constraints("rsc_ticket"):
         name = one.get("ticket")
-        fates.say(original.cib.at(one), "kept", f"{one.get('id')}: the ticket {name} is granted at every start: there "
+        fates.say(config.cib.at(one), "kept", f"{one.get('id')}: the ticket {name} is granted at every start: there "
                                                 "is one site here, and no booth")
         told = f"crm_ticket --ticket {shlex.quote(name)} --grant --force"
         lines.append(f"(until {told}; do sleep 1; done) </dev/null >/dev/null 2>&1 &")
     return list(dict.fromkeys(lines))
 
 
-def _own_files(original: Original, fates: Fates, made: dict[str, tuple[str, int]]) -> None:
+def _own_files(config: SourceConfig, fates: Fates, made: dict[str, tuple[str, int]]) -> None:
     """Files of the services: where their first lines say that they are, they are there on every member."""
-    texts = with_throwaway_keys({one.name: one.source.text for one in original.files if one.kind == SERVICE})
-    for one in original.files:
+    texts = with_throwaway_keys({one.name: one.source.text for one in config.files if one.kind == SERVICE})
+    for one in config.files:
         if one.kind in (SBD_DUMP, SBD_SETTINGS):
             fates.say(one.name, "translated", "said in fencing.sbd of the topology; the disks' headers are made so")
         if one.kind != SERVICE:
             continue
-        where = one.on_node or _named_in(original, one)
-        if any(one.name == booth.name for booth, _, _ in booth_files(original)):
+        where = one.on_node or _named_in(config, one)
+        if any(one.name == booth.name for booth, _, _ in booth_files(config)):
             fates.say(one.name, "left out", "there is one site here, and no booth: this site has all tickets")
             continue
-        if original.cib is None:
+        if config.cib is None:
             fates.say(one.name, "left out", "a service's own file: with this cluster software the services are ours")
         elif where is None and (tool := printed_by(one.source.text)):
             fates.say(one.name, "left out", f"what {tool} prints is no configuration")
@@ -312,9 +312,9 @@ def _own_files(original: Original, fates: Fates, made: dict[str, tuple[str, int]
             fates.say(one.name, "kept", f"{where} on every member")
 
 
-def _named_in(original: Original, one: Handed) -> str | None:
+def _named_in(config: SourceConfig, one: InputFile) -> str | None:
     """The path by which another file names it."""
-    for other in original.files:
+    for other in config.files:
         for word in other.source.text.replace('"', " ").replace("'", " ").split():
             if word.startswith("/") and PurePosixPath(word.rstrip(";")).name == one.base:
                 return word.rstrip(";")

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.handed import Handed
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.handed import InputFile
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.advised import advised
 from fenceline.config.convert.cibvalues import seconds
 
@@ -25,7 +25,7 @@ class Script:
     """An OCF agent: ``parameters`` {name: whether it must be given}, ``actions`` {name: the least time (s)}.
     ``provider`` is "" where nothing tells the folder that it is in."""
 
-    file: Handed
+    file: InputFile
     provider: str
     type: str
     parameters: dict[str, bool]
@@ -36,9 +36,9 @@ class Script:
         return one.kind == "ocf" and one.type == self.type and self.provider in ("", one.provider)
 
 
-def scripts(original: Original) -> Iterator[Script]:
+def scripts(config: SourceConfig) -> Iterator[Script]:
     """Every agent that was handed over and prints its metadata itself."""
-    for file in original.own:
+    for file in config.own:
         text = file.source.text
         if "<resource-agent" not in text or "<action" not in text:
             continue
@@ -52,9 +52,9 @@ def scripts(original: Original) -> Iterator[Script]:
              if tag == "action" and "name" in told})
 
 
-def _of_unit(original: Original, unit: str, action: str) -> float | None:
+def _of_unit(config: SourceConfig, unit: str, action: str) -> float | None:
     """The time (s) that a unit's own file gives ``action``."""
-    for file in original.own:
+    for file in config.own:
         if file.base.removesuffix(".service") == unit.removesuffix(".service") and "[Service]" in file.source.text:
             for word in _TIMES.get(action, ()):
                 if told := re.search(rf"^{word}\s*=\s*(\w+)", file.source.text, re.MULTILINE):
@@ -62,10 +62,10 @@ def _of_unit(original: Original, unit: str, action: str) -> float | None:
     return None
 
 
-def least(original: Original, one: Primitive, action: str) -> float | None:
+def least(config: SourceConfig, one: Primitive, action: str) -> float | None:
     """The least time (s) for ``action`` of ``one``: what its own file says, or else the metadata of the agents that
     everybody has; None where nothing is known."""
-    if one.kind == "systemd" and (told := _of_unit(original, one.type, action)):
+    if one.kind == "systemd" and (told := _of_unit(config, one.type, action)):
         return told
-    script = next((script for script in scripts(original) if script.runs(one)), None)
+    script = next((script for script in scripts(config) if script.runs(one)), None)
     return (script.actions.get(action) or None) if script else advised(one.agent, action)

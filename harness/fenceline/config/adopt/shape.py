@@ -14,7 +14,7 @@ from fenceline.config.adopt.cibview import Cib, Primitive
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.layout import Layout
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.outlets import Outlets
 from fenceline.config.adopt.placing import bonds, domain, kept_down, together
 from fenceline.config.adopt.project_paths import is_guest_path
@@ -32,32 +32,32 @@ class Shape:
     """``raw`` is the topology; ``standins`` what runs in the place of what; ``questions`` what was assumed.
     Scenarios are about what is ``blamed`` (ids of resources) where there is a choice."""
 
-    def __init__(self, original: Original, name: str, budget: Budget, fates: Fates, stood_in: frozenset[str],
+    def __init__(self, config: SourceConfig, name: str, budget: Budget, fates: Fates, stood_in: frozenset[str],
                  blamed: frozenset[str] = frozenset()) -> None:
-        self.original, self.cib, self.fates = original, original.cib, fates
+        self.original, self.cib, self.fates = config, config.cib, fates
         self._blamed = blamed
         #: {id of a stand-in: the part that clients may ask}
         self._asking: dict[str, dict[str, Any]] = {}
         self.standins: dict[str, StandIn] = {}
         self.questions: list[tuple[str, str, str]] = []
         self.ids: dict[str, str] = {}
-        self.layout = Layout(original, fates)
+        self.layout = Layout(config, fates)
         self.outlets = Outlets(self.cib, self.layout)
-        self._real = themselves(original, stood_in)
-        self._ports = ports(original, self._real)
+        self._real = themselves(config, stood_in)
+        self._ports = ports(config, self._real)
         #: Promotable clones that clients ask at the address of a service.
         self._served: set[str] = set()
         self.raw: dict[str, Any] = {"name": identifier(name, "adopted"), "description": "adopted from "
-                                    + ", ".join(one.name for one in original.files)[:200]}
+                                    + ", ".join(one.name for one in config.files)[:200]}
         self.raw["boot_time"] = format_duration(BOOTS)
         self._ask(self.cib.source.name, "How long does a server take from its power-on until its kernel runs?",
                   f"{BOOTS:g} s (boot_time)")
-        self.volumes = Volumes(original, fates)
+        self.volumes = Volumes(config, fates)
         services = self._services(budget)
         if not services:
             raise FencelineError(f"{self.cib.source.name}: nothing that it runs can be watched: there is no group and "
                                  "no resource that runs on one node at a time, nor a clone with an address")
-        self.fencing = Fencing(original, self.layout, self.outlets, fates, self.volumes.disks())
+        self.fencing = Fencing(config, self.layout, self.outlets, fates, self.volumes.disks())
         self.volumes.links |= self.fencing.links
         if self.fencing.luns:
             self.volumes.luns().extend(self.fencing.luns)
@@ -66,7 +66,7 @@ class Shape:
             for mirror in self.volumes.mirrors.raw:
                 if mirror.get("fencing") == "resource-and-stonith":
                     mirror["fencing"] = "resource-only"
-                    fates.say(original.drbd[0].source.name, "stood in",
+                    fates.say(config.drbd[0].source.name, "stood in",
                               f"{mirror['name']}: fencing resource-only, as the cluster fences nobody")
         self.raw["nodes"] = self._nodes()
         self.raw["networks"] = self.layout.networks(bool(self.volumes.raw))

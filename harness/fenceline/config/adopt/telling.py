@@ -11,16 +11,16 @@ _WORDS: tuple[tuple[Kind, str], ...] = (("kept", "Kept"), ("translated", "Transl
 
 def telling(project: Project) -> str:
     """The page."""
-    topology, original = project.topology, project.original
+    topology, config = project.topology, project.original
     mistakes = [one for one in project.findings if not one.remark]
     lines = [f"# {topology.name}, adopted", "",
-             f"From {', '.join(f'`{one.name}`' for one in original.files)}: "
+             f"From {', '.join(f'`{one.name}`' for one in config.files)}: "
              f"{len(topology.cluster_nodes)} nodes ({', '.join(topology.cluster_nodes)}), "
              f"{topology.stack.kind}, {len(topology.services)} service{'s' * (len(topology.services) != 1)} that "
              f"clients or witnesses look at ({', '.join(topology.services)}).", "",
              "The originals are in `config/`, untouched. " + (
                  "What the machines run is in `adopted/`: the same, with what is said below in its place."
-                 if original.cib is not None else
+                 if config.cib is not None else
                  "The machines run a configuration that is made of the topology: it says what is promised."), "",
              f"## Findings: {len(mistakes)}", ""]
     if not mistakes:
@@ -31,8 +31,8 @@ def telling(project: Project) -> str:
     remarks = [one for one in project.findings if one.remark]
     if remarks:
         lines += ["Worth knowing:", ""] + [f"- `{one.place}`: {one.text}." for one in remarks] + [""]
-    if original.read_by:
-        lines += [f"`{original.cib.source.name}` was read by {original.read_by}.", ""]
+    if config.read_by:
+        lines += [f"`{config.cib.source.name}` was read by {config.read_by}.", ""]
     if project.refused:
         lines += ["## What the cluster's own tools say", ""] + [
             f"- `{place}`: {words}." for place, words in project.refused] + [""]
@@ -50,7 +50,7 @@ def telling(project: Project) -> str:
     lines += [f"- `{place}`: {question} Assumed: {assumed}." for place, question, assumed in project.questions] or [
         "None."]
     lines += ["", "## Line by line", ""]
-    for file in original.files:
+    for file in config.files:
         lines += [f"### {file.name}", "", "```text"]
         lines += [f"{number:4}  {kind:10}  {text.rstrip()}{f'  <- {why}' if kind not in ('kept', 'comment') else ''}"
                   for number, text, kind, why in project.fates.lines(file)]

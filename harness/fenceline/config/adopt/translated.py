@@ -9,7 +9,7 @@ from fenceline.config.adopt.advice import BOOTS
 from fenceline.config.adopt.budget import Budget
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.handed import SERVICE
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.convert.names import identifier
 from fenceline.config.convert.source import Source
@@ -18,15 +18,15 @@ from fenceline.config.lint.keepalived import proxy_weight
 from fenceline.model.units import format_duration
 
 
-def translate(original: Original, name: str, budget: Budget, fates: Fates) -> dict[str, Any]:
+def translate(config: SourceConfig, name: str, budget: Budget, fates: Fates) -> dict[str, Any]:
     """The topology; what becomes of the files is said in ``fates``.
 
     Raises:
         FencelineError: nothing of its services can be expressed.
     """
-    sources = _sources(original)
+    sources = _sources(config)
     draft = import_sources(sources, identifier(name, "adopted"))
-    for one in (one for one in original.files if one.kind != SERVICE):
+    for one in (one for one in config.files if one.kind != SERVICE):
         fates.say(one.name, "translated", "said in the topology, which makes a configuration of ours of it")
     for note in draft.notes:
         place, _, text = note.partition(": ")
@@ -35,15 +35,15 @@ def translate(original: Original, name: str, budget: Budget, fates: Fates) -> di
     for one in draft.raw["services"].values():
         one["failover_budget"] = format_duration(budget.total)
     draft.raw["boot_time"] = format_duration(BOOTS)
-    if original.keepalived:
-        _as_the_directors_say(original, draft.raw)
+    if config.keepalived:
+        _as_the_directors_say(config, draft.raw)
     return draft.raw
 
 
-def _as_the_directors_say(original: Original, raw: dict[str, Any]) -> None:
+def _as_the_directors_say(config: SourceConfig, raw: dict[str, Any]) -> None:
     """Priorities, initial states and the weight of a proxy's check as they are, so that a mistake among them shows; and
     what is meant by ``nopreempt``, whether it has its effect or not."""
-    files = [one for one in original.keepalived if any(True for _ in one.root.all("vrrp_instance"))]
+    files = [one for one in config.keepalived if any(True for _ in one.root.all("vrrp_instance"))]
     names = [name for name, node in raw["nodes"].items() if "role" not in node]
     if len(files) != len(names):
         return  # one director's file for all
@@ -60,14 +60,14 @@ def _as_the_directors_say(original: Original, raw: dict[str, Any]) -> None:
             one["domain"]["failback"] = False
     if "priorities" in raw["stack"] and any(part.get("name") == "haproxy" for one in raw["services"].values()
                                             for part in one["group"]):
-        raw["stack"]["check_weight"] = proxy_weight(original)
+        raw["stack"]["check_weight"] = proxy_weight(config)
 
 
-def _sources(original: Original) -> list[Source]:
+def _sources(config: SourceConfig) -> list[Source]:
     """One file of each kind, or one of each director."""
-    if original.cluster_conf is not None:
-        return [original.cluster_conf[0], *(one.source for one in original.drbd)]
-    if original.ha_cf:
-        found = [told[0].source for told in (original.ha_cf, original.haresources, original.authkeys) if told]
-        return [*found, *(one.source for one in original.drbd)]
-    return [one.source for one in original.keepalived]
+    if config.cluster_conf is not None:
+        return [config.cluster_conf[0], *(one.source for one in config.drbd)]
+    if config.ha_cf:
+        found = [told[0].source for told in (config.ha_cf, config.haresources, config.authkeys) if told]
+        return [*found, *(one.source for one in config.drbd)]
+    return [one.source for one in config.keepalived]

@@ -12,7 +12,7 @@ from fenceline.config.adopt.advice import CLUSTER_FILESYSTEMS
 from fenceline.config.adopt.cibview import Primitive
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.mirrors import Mirrors
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.convert.mounts import nfs_options
 from fenceline.config.convert.names import identifier
@@ -27,11 +27,11 @@ class Volumes:
     """``raw`` is the topology's part ``storage``; ``links`` {path in a guest: what it points to}; ``has_locks``: there
     is a lock manager, or a file system that needs one."""
 
-    def __init__(self, original: Original, fates: Fates) -> None:
-        self._original, self._cib, self.fates = original, original.cib, fates
+    def __init__(self, config: SourceConfig, fates: Fates) -> None:
+        self._original, self._cib, self.fates = config, config.cib, fates
         self.has_locks = any(one.type == "controld" or one.value("fstype").lower() in CLUSTER_FILESYSTEMS
                               for one in self._cib.resources)
-        self.mirrors = Mirrors(original, fates)
+        self.mirrors = Mirrors(config, fates)
         self.raw: dict[str, Any] = {"drbd": self.mirrors.raw} if self.mirrors.raw else {}
         self.links: dict[str, str] = {}
         #: {id of a resource: {parameter: what takes its value's place}}; "@device PATH@", "@group PATH@" and
@@ -150,10 +150,10 @@ def monitor(one: Primitive) -> dict[str, str]:
     return {"monitor": format_duration(min(told) if told else 0.0)}
 
 
-def _pages(original: Original, mountpoint: str, fates: Fates) -> Iterator[tuple[str, str]]:
+def _pages(config: SourceConfig, mountpoint: str, fates: Fates) -> Iterator[tuple[str, str]]:
     """Files that a daemon's own configuration wants to find below ``mountpoint``: a page at its root, the folders of
     its logs."""
-    for own in original.own:
+    for own in config.own:
         for match in re.finditer(r"^[ \t]*(\w+)\s+[\"']?(/[\w./-]+)", own.source.text, re.MULTILINE):
             word, path = match.groups()
             inside = PurePosixPath(path)

@@ -65,38 +65,38 @@ class Draft(Parts):
         """What to raise where nothing is left: ``text`` with the reason of everything that was left out."""
         return FencelineError("\n  - ".join((text, *self.notes)))
 
-    def node(self, original: str, place: str) -> str:
+    def node(self, config: str, place: str) -> str:
         """The machine that the cluster's own name ``original`` becomes; made when it is new. A host's short name and
         its full one are the same."""
-        known = self.known_node(original)
-        if known is not None and (original.lower() in self._nodes or "." not in original
-                                  or not self._nodes_named(original, full=True)):
+        known = self.known_node(config)
+        if known is not None and (config.lower() in self._nodes or "." not in config
+                                  or not self._nodes_named(config, full=True)):
             return known
-        short = original if is_address(original) else original.split(".")[0]
+        short = config if is_address(config) else config.split(".")[0]
         name = self._free(identifier(short, "node"), {*self.raw["nodes"], CLIENT_NAME})
-        if name != original:
-            self.note(place, f"the node {original} is called {name}")
-        self._nodes[original.lower()] = name
+        if name != config:
+            self.note(place, f"the node {config} is called {name}")
+        self._nodes[config.lower()] = name
         self.raw["nodes"][name] = {}
         return name
 
-    def known_node(self, original: str) -> str | None:
+    def known_node(self, config: str) -> str | None:
         """The machine of the cluster's node ``original``, if it was named before; by its short name too, where only one
         has that."""
-        if original.lower() in self._nodes:
-            return self._nodes[original.lower()]
-        found = set(self._nodes_named(original))
+        if config.lower() in self._nodes:
+            return self._nodes[config.lower()]
+        found = set(self._nodes_named(config))
         return found.pop() if len(found) == 1 else None
 
-    def _nodes_named(self, original: str, full: bool = False) -> list[str]:
+    def _nodes_named(self, config: str, full: bool = False) -> list[str]:
         """The machines that have the short name of ``original``; of those that were named ``full`` only, if so."""
-        short = original.lower().split(".")[0]
-        return [name for other, name in self._nodes.items() if not is_address(original) and not is_address(other)
+        short = config.lower().split(".")[0]
+        return [name for other, name in self._nodes.items() if not is_address(config) and not is_address(other)
                 and other.split(".")[0] == short and ("." in other or not full)]
 
-    def alias(self, original: str, name: str) -> None:
+    def alias(self, config: str, name: str) -> None:
         """The machine ``name`` is called ``original``, too: an address of it, or its name on another network."""
-        self._nodes.setdefault(original.lower(), name)
+        self._nodes.setdefault(config.lower(), name)
 
     @property
     def cluster_nodes(self) -> list[str]:
@@ -110,19 +110,19 @@ class Draft(Parts):
         self.raw["nodes"].setdefault(name, {"role": role, "memory": "256M"})
         return name
 
-    def service(self, original: str, place: str, group: list[dict[str, Any]], domain: dict[str, Any],
+    def service(self, config: str, place: str, group: list[dict[str, Any]], domain: dict[str, Any],
                 everywhere: bool = False) -> str | None:
         """Adds a service, maybe one that runs ``everywhere``; None, with a note, where nothing of it could be said."""
-        group = nfs.completed(self.note, original, place, group, self.raw["stack"]["kind"])
+        group = nfs.completed(self.note, config, place, group, self.raw["stack"]["kind"])
         if not group:
-            self.note(place, f"{original}: nothing of it can be expressed, it is left out")
+            self.note(place, f"{config}: nothing of it can be expressed, it is left out")
             return None
-        name = self._free(identifier(original, "service"), self.raw["services"])
+        name = self._free(identifier(config, "service"), self.raw["services"])
         kinds = {part["kind"] for part in group}
         if everywhere:
-            self.note(place, f"{original}: its clients ask each node at that node's own address")
+            self.note(place, f"{config}: its clients ask each node at that node's own address")
         elif "vip" not in kinds:
-            self.note(place, f"{original} has no address: no client can ask it")
+            self.note(place, f"{config} has no address: no client can ask it")
         for part in group:
             if part["kind"] == "daemon" and "real_servers" not in part:
                 self._fit(part, place, name, "filesystem" in kinds)

@@ -61,37 +61,37 @@ class Parts:
                       "there is no address in it; left out")
             return None
         try:
-            original = ipaddress.IPv4Address(text.split("/")[0])
+            config = ipaddress.IPv4Address(text.split("/")[0])
         except ValueError as error:
             raise FencelineError(f"{place}: {text} is no address: {error}") from error
         if len(self._vips) > 254 - VIP_FIRST:
             self.note(place, f"{text}: there are {len(self._vips)} floating addresses already, no more are free; left "
                              "out")
             return None
-        network = ipaddress.IPv4Network(f"{original}/24", strict=False)
-        if not any(original in private for private in _PRIVATE):
+        network = ipaddress.IPv4Network(f"{config}/24", strict=False)
+        if not any(config in private for private in _PRIVATE):
             network = ELSEWHERE
         if self._service_net is None:
             self._service_net = network
-        number = int(original) % 256
+        number = int(config) % 256
         if number < VIP_FIRST:
             number += VIP_FIRST
         number = min(number, 254)
         address = self._service_net.network_address + number
-        twice = original in self._originals
-        self._originals.add(original)
+        twice = config in self._originals
+        self._originals.add(config)
         while address in self._vips:
             number = number + 1 if number < 254 else VIP_FIRST
             address = self._service_net.network_address + number
         self._vips.add(address)
         if twice:
-            self.note(place, f"{original} is there twice: {address} in its place")
-        elif address != original:
-            self.note(place, f"{original} becomes {address}: floating addresses are .{VIP_FIRST} and above, private, "
+            self.note(place, f"{config} is there twice: {address} in its place")
+        elif address != config:
+            self.note(place, f"{config} becomes {address}: floating addresses are .{VIP_FIRST} and above, private, "
                              "in one service network")
         prefix = _prefix(text)
         if prefix not in ("", "24"):
-            self.note(place, f"{original}/{prefix}: here it has the prefix of its network, /24")
+            self.note(place, f"{config}/{prefix}: here it has the prefix of its network, /24")
         return {"kind": "vip", "address": str(address)}
 
     def filesystem(self, device: str, mountpoint: str, fstype: str, options: str, place: str,
@@ -153,17 +153,17 @@ class Parts:
         """Whether a service may have several addresses, and file systems on disks."""
         return self.raw["stack"].get("kind") == "pacemaker"
 
-    def mirror(self, original: str, place: str) -> str:
+    def mirror(self, config: str, place: str) -> str:
         """The DRBD resource ``original`` of which no drbd.conf was given."""
-        name = self.drbd_devices.get(f"drbddisk::{original}")
+        name = self.drbd_devices.get(f"drbddisk::{config}")
         if name is None:
             mirrors = self.raw["storage"].setdefault("drbd", [])
-            name = self._free(identifier(original, "resource"), [one["name"] for one in mirrors])
-            self.note(place, f"the DRBD resource {original} has DRBD's own defaults (give drbd.conf along)")
+            name = self._free(identifier(config, "resource"), [one["name"] for one in mirrors])
+            self.note(place, f"the DRBD resource {config} has DRBD's own defaults (give drbd.conf along)")
             mirrors.append({"name": name})
             self.mirrored[name] = place
-            self.drbd_devices |= dict.fromkeys((f"drbddisk::{original}", f"/dev/drbd/by-res/{original}",
-                                                f"/dev/drbd/by-res/{original}/0"), name)
+            self.drbd_devices |= dict.fromkeys((f"drbddisk::{config}", f"/dev/drbd/by-res/{config}",
+                                                f"/dev/drbd/by-res/{config}/0"), name)
         return name
 
     def _formatted(self, resource: str, fstype: str, place: str, everywhere: bool) -> str:
@@ -184,23 +184,23 @@ class Parts:
             fstype = "ext4"
         return {"filesystem": fstype}
 
-    def daemon(self, original: str, place: str, group: list[dict[str, Any]],
+    def daemon(self, config: str, place: str, group: list[dict[str, Any]],
                agent: str | None = None) -> dict[str, Any] | None:
         """What a script or agent called ``original`` becomes; None, with a note, where a topology has nothing like
         it."""
-        name = DAEMONS.get(original.lower())
-        if original.lower() == "haproxy":
-            self.note(place, f"{original}: not expressed: a topology has it with keepalived only")
+        name = DAEMONS.get(config.lower())
+        if config.lower() == "haproxy":
+            self.note(place, f"{config}: not expressed: a topology has it with keepalived only")
             return None
-        if original.lower() in _NO_DAEMONS:
-            self.note(place, f"{original}: not expressed: {_NO_DAEMONS[original.lower()]}")
+        if config.lower() in _NO_DAEMONS:
+            self.note(place, f"{config}: not expressed: {_NO_DAEMONS[config.lower()]}")
             return None
         if name is None:
-            self.note(place, f"{original}: not expressed: a topology has no such daemon (there are "
+            self.note(place, f"{config}: not expressed: a topology has no such daemon (there are "
                              f"{', '.join(sorted(set(DAEMONS.values())))})")
             return None
         if any(part["kind"] == "daemon" for part in group):
-            self.note(place, f"{original}: a service has one daemon, and has it already; left out")
+            self.note(place, f"{config}: a service has one daemon, and has it already; left out")
             return None
         if name == "mariadb":
             disk = next((part for part in group if part["kind"] == "filesystem"), None)
@@ -208,15 +208,15 @@ class Parts:
                       if one.get("name") == "mariadb"]
             if disk is None or before:
                 why = "there is one already" if before else "it needs a file system that starts before it"
-                self.note(place, f"{original}: not expressed: {why}")
+                self.note(place, f"{config}: not expressed: {why}")
                 return None
             self._enlarge(disk)
         if name == "nfs-server" and not any(part["kind"] == "filesystem" and "export" not in part for part in group):
-            self.note(place, f"{original}: not expressed: an nfs-server needs a file system that starts before it, on "
+            self.note(place, f"{config}: not expressed: an nfs-server needs a file system that starts before it, on "
                              "a disk")
             return None
-        if original not in _AGENTS[name]:
-            self.note(place, f"{original}: in its place {_AGENTS[name][0]}")
+        if config not in _AGENTS[name]:
+            self.note(place, f"{config}: in its place {_AGENTS[name][0]}")
             agent = None
         return {"kind": "daemon", "name": name, **({"agent": agent} if agent else {})}
 

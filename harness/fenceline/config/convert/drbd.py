@@ -123,44 +123,44 @@ def mount_alone(draft: Draft, mirrors: Mirrors) -> None:
 
 def _resource(draft: Draft, source: Source, block: Directive, commons: Iterable[tuple[Source, Directive]],
               mirrors: Mirrors) -> None:
-    original = block.words[1]
+    config = block.words[1]
     hosts = [one for one in block.all("on") if one.body is not None]
     for one in hosts:
         for host in one.words[1:]:
             mirrors.hosts.setdefault(host, source.at(one.line))
     for one in block.all("floating"):
-        mirrors.hosts.setdefault(one.words[1].rpartition(":")[0] if len(one.words) > 1 else original,
+        mirrors.hosts.setdefault(one.words[1].rpartition(":")[0] if len(one.words) > 1 else config,
                                  source.at(one.line))
     if not hosts and not any(block.all("floating")):
-        draft.note(source.at(block.line), f"the resource {original} names no host (`on`): the cluster's two nodes")
+        draft.note(source.at(block.line), f"the resource {config} names no host (`on`): the cluster's two nodes")
     settings = _settings(draft, [*commons, (source, block)])
     for one in hosts:
         if any(inner.value == "none" for part in (one, *one.all("volume")) for inner in part.all("disk")):
-            draft.note(source.at(one.line), f"{one.value} has no disk of {original}: it is there to decide: not "
+            draft.note(source.at(one.line), f"{one.value} has no disk of {config}: it is there to decide: not "
                                             "expressed")
         else:
             mirrors.replicas |= set(one.words[1:])
     told = [one for part in (block, *hosts) for one in part.all("volume") if one.body is not None]
     volumes = list(dict.fromkeys(one.words[1] for one in told if len(one.words) > 1))
-    names = {number: identifier(original if len(volumes) < 2 else f"{original}-{number}", "resource")
+    names = {number: identifier(config if len(volumes) < 2 else f"{config}-{number}", "resource")
              for number in volumes or ["0"]}
-    before = {name for path, name in draft.drbd_devices.items() if path.startswith(f"/dev/drbd/by-res/{original}/")}
+    before = {name for path, name in draft.drbd_devices.items() if path.startswith(f"/dev/drbd/by-res/{config}/")}
     if before - set(names.values()):
-        raise FencelineError(f"{source.at(block.line)}: the resource {original} is there twice, with other volumes: "
+        raise FencelineError(f"{source.at(block.line)}: the resource {config} is there twice, with other volumes: "
                              "give one of them, in a file of its own")
     for number, name in names.items():
         where = [block, *hosts, *(one for one in told if one.words[1:] == (number,))]
         for device in sorted({device for one in where for device in _devices(one)}):
             draft.drbd_devices[device] = name
         if number == "0":
-            draft.drbd_devices[f"drbddisk::{original}"] = name
-            draft.drbd_devices[f"/dev/drbd/by-res/{original}"] = name
-        draft.drbd_devices[f"/dev/drbd/by-res/{original}/{number}"] = name
+            draft.drbd_devices[f"drbddisk::{config}"] = name
+            draft.drbd_devices[f"/dev/drbd/by-res/{config}"] = name
+        draft.drbd_devices[f"/dev/drbd/by-res/{config}/{number}"] = name
         if name not in mirrors.places:
             mirrors.places[name] = draft.mirrored[name] = source.at(block.line)
             draft.raw["storage"].setdefault("drbd", []).append({"name": name, **settings})
     if len(volumes) > 1:
-        draft.note(source.at(block.line), f"{original} has {len(volumes)} volumes: a resource each, which are not "
+        draft.note(source.at(block.line), f"{config} has {len(volumes)} volumes: a resource each, which are not "
                                           "promoted as one")
     _unread(draft, source, block)
 

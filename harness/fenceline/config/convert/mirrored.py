@@ -38,8 +38,8 @@ class Mirrored:
         """Which device is which mirror, and who is together because both are where one is promoted. Returns {clone: its
         mirror} of those that no drbd.conf has ``told`` of."""
         draft = self._draft
-        unknown = {clone: draft.mirror(original, self._place(clone)) for clone, original in self._mirrors.items()
-                   if f"drbddisk::{original}" not in told}
+        unknown = {clone: draft.mirror(config, self._place(clone)) for clone, config in self._mirrors.items()
+                   if f"drbddisk::{config}" not in told}
         bare = dict(unknown)
         for clone, name in list(unknown.items()):
             # the colocations say which, and where there are none, the orders
@@ -56,8 +56,8 @@ class Mirrored:
         for device, name in zip_longest(sorted(devices), unknown.values()):
             if device is not None:  # one more is another volume, or a resource that DRBD promotes by itself
                 draft.drbd_devices[device] = name or draft.mirror(resource_of(device), self._source.name)
-        for clone, original in self._mirrors.items():
-            name = draft.mirror(original, self._place(clone))
+        for clone, config in self._mirrors.items():
+            name = draft.mirror(config, self._place(clone))
             told = next(one for one in draft.raw["storage"]["drbd"] if one["name"] == name)
             if told.get("dual_primary") and clone not in self._doubled:
                 told["dual_primary"] = False

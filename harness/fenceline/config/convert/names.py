@@ -22,9 +22,9 @@ def is_address(text: str) -> bool:
     return True
 
 
-def identifier(original: str, otherwise: str) -> str:
+def identifier(config: str, otherwise: str) -> str:
     """``original`` as a name that a topology takes, or ``otherwise`` where nothing is left of it."""
-    return re.sub(r"[^A-Za-z0-9-]+", "-", original).strip("-")[:31] or otherwise
+    return re.sub(r"[^A-Za-z0-9-]+", "-", config).strip("-")[:31] or otherwise
 
 
 def resource_of(device: str) -> str:

@@ -38,7 +38,7 @@ def export(note: Note, directory: str, fsid: str, options: str, place: str, grou
     return {"kind": "export", "fsid": number, **({"sync": False} if "async" in words else {})}
 
 
-def completed(note: Note, original: str, place: str, group: Group, stack: str) -> Group:
+def completed(note: Note, config: str, place: str, group: Group, stack: str) -> Group:
     """``group`` with all that an NFS server is, or without it where it has no address, or no disk, or the ``stack`` has
     none."""
     kinds = [part.get("name", part["kind"]) for part in group]
@@ -46,21 +46,21 @@ def completed(note: Note, original: str, place: str, group: Group, stack: str) -
         return group
     disk = next((part for part in group if part["kind"] == "filesystem" and "export" not in part), None)
     if stack != "pacemaker":
-        note(place, f"{original}: an NFS server is a service of Pacemaker here; left out")
+        note(place, f"{config}: an NFS server is a service of Pacemaker here; left out")
         return _without(group)
     if disk is None or "vip" not in kinds:
         missing = [what for kind, what in (("nfs-server", "nfsserver"), ("export", "exportfs"), ("vip", "address"))
                    if kind not in kinds]
         if missing:
-            note(place, f"{original}: an NFS server is a nfsserver, an exportfs and an address in one service: "
+            note(place, f"{config}: an NFS server is a nfsserver, an exportfs and an address in one service: "
                         f"there is no {' and no '.join(missing)}; what there is of it is left out")
             return _without(group)
     elif "export" not in kinds:
-        note(place, f"{original}: there is no exportfs: /etc/exports is not read, the whole of "
+        note(place, f"{config}: there is no exportfs: /etc/exports is not read, the whole of "
                     f"{disk['mountpoint']} is exported")
         group.insert(kinds.index("nfs-server") + 1, {"kind": "export", "fsid": 1})
     elif "nfs-server" not in kinds:
-        note(place, f"{original}: the NFS server runs on every node there: here it starts with its export, and is "
+        note(place, f"{config}: the NFS server runs on every node there: here it starts with its export, and is "
                     "looked after as Fenceline does it")
         group.insert(kinds.index("export"), {"kind": "daemon", "name": "nfs-server"})
     return group

@@ -143,10 +143,10 @@ class Resources(Mirrored):
         """A cluster that promotes DRBD, and has nothing on it yet: each is mounted somewhere."""
         draft = self._draft
         self._fencing()
-        for clone, original in self._mirrors.items():
+        for clone, config in self._mirrors.items():
             place = self._place(clone)
-            name = draft.mirror(original, place)
-            draft.note(place, f"{clone}: nothing is on the DRBD resource {original}: here it is mounted on /srv/{name}")
+            name = draft.mirror(config, place)
+            draft.note(place, f"{clone}: nothing is on the DRBD resource {config}: here it is mounted on /srv/{name}")
             draft.service(name, place, [{"kind": "filesystem", "drbd": name, "mountpoint": f"/srv/{name}"}],
                           {"ordered": False})
 
@@ -228,9 +228,9 @@ class Resources(Mirrored):
                 say_operation(self._draft, self._source, op)
                 self._draft.note(self._source.at(one.line), f"{one.get('id')}: its operations are Fenceline's own")
 
-    def _mirror(self, original: str) -> dict[str, Any]:
-        clone = next(clone for clone, mirrored in self._mirrors.items() if mirrored == original)
-        name = self._draft.mirror(original, self._place(clone))
+    def _mirror(self, config: str) -> dict[str, Any]:
+        clone = next(clone for clone, mirrored in self._mirrors.items() if mirrored == config)
+        name = self._draft.mirror(config, self._place(clone))
         return next(one for one in self._draft.raw["storage"]["drbd"] if one["name"] == name)
 
     def _settings(self, element: Element) -> Settings:

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.finding import Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibbuild import logical_lines
 
 _NOTHING = "no scenario: nobody asks as another user"
@@ -30,14 +30,14 @@ def _told(cib: Cib) -> tuple[dict[str, str], list[tuple[str, str, str]]]:
 
 
 @cib_rule("role-unknown", "Pacemaker Explained, Access Control Lists: acl_role, acl_target, enable-acl", _NOTHING)
-def unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A user whose role there is not: he may do nothing, or the CIB is refused. Or rights that nobody looks at."""
-    made, used = _told(original.cib)
+    made, used = _told(config.cib)
     for name, role, place in used:
         if role not in made:
             there = f" (but {', '.join(made)})" if made else ""
             yield at(place, text=f"{name}: there is no role {role}{there}: Pacemaker refuses the configuration")
-    if made and used and not original.cib.is_on("enable-acl", "acl enable" in original.cib.source.text):
-        told = original.option("enable-acl")
+    if made and used and not config.cib.is_on("enable-acl", "acl enable" in config.cib.source.text):
+        told = config.option("enable-acl")
         yield at(told.place if told else next(iter(made.values())), remark=told is None,
                  text="enable-acl is not on: nobody looks at the roles: each user of the group haclient may do all")

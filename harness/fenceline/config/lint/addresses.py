@@ -8,9 +8,9 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.needs import NO_SERVICE
@@ -73,9 +73,9 @@ def beside(cib: Cib, one: Primitive) -> set[str]:
 
 @cib_rule("address-of-another", "ocf_heartbeat_nfsserver(7), nfsnotify, portblock, iSCSITarget: the floating address",
           BY_LOSS)
-def another(original: Original, _budget: float) -> Iterator[Finding]:
+def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that is told an address which is not there, where it runs."""
-    cib = original.cib
+    cib = config.cib
     there = floating(cib)
     for one in cib.resources if there else ():
         word = _TOLD.get(one.type, "")
@@ -87,17 +87,17 @@ def another(original: Original, _budget: float) -> Iterator[Finding]:
                                                        f"it ({', '.join(mine)}): clients don't get its answers there")
 
 
-def floating_anywhere(original: Original) -> set[str]:
+def floating_anywhere(config: SourceConfig) -> set[str]:
     """All addresses that the cluster moves, whatever it is."""
-    found = set(floating(original.cib)) if original.cib else set()
-    for one in original.keepalived:
+    found = set(floating(config.cib)) if config.cib else set()
+    for one in config.keepalived:
         for instance in one.root.all("vrrp_instance"):
             found |= {address.name.split("/")[0] for address in instance.inside(*MOVES)}
     # what follows it is its card and its broadcast address
-    found |= {address for one in original.haresources for _, words in one.lines for word in words
+    found |= {address for one in config.haresources for _, words in one.lines for word in words
               for address in _ADDRESS.findall(word)[:1] if "Filesystem" not in word}
-    if original.cluster_conf is not None:
-        found |= {one.get("address").partition("/")[0] for one in original.cluster_conf[1].walk() if one.tag == "ip"}
+    if config.cluster_conf is not None:
+        found |= {one.get("address").partition("/")[0] for one in config.cluster_conf[1].walk() if one.tag == "ip"}
     return found - {""}
 
 
@@ -107,13 +107,13 @@ def listens_on(line: str) -> list[str]:
     return _ADDRESS.findall(match[1]) if match else []
 
 
-def own_addresses(original: Original) -> set[str]:
+def own_addresses(config: SourceConfig) -> set[str]:
     """Those that nodes have for themselves, as far as a file says it."""
-    found = {part.value for node in (nodes_of(original.corosync) if original.corosync else ())
+    found = {part.value for node in (nodes_of(config.corosync) if config.corosync else ())
              for part in node.body or () if part.name.startswith("ring")}
-    found |= {told.value for one in original.keepalived for block in one.root.all("vrrp_instance")
+    found |= {told.value for one in config.keepalived for block in one.root.all("vrrp_instance")
               for told in block.all("unicast_src_ip", "mcast_src_ip")}
-    return found | {words[1] for one in original.ha_cf for _, words in one.all("ucast") if len(words) > 1}
+    return found | {words[1] for one in config.ha_cf for _, words in one.all("ucast") if len(words) > 1}
 
 
 def network(address: str) -> str:
@@ -133,15 +133,15 @@ def ipv4_network(text: str) -> ipaddress.IPv4Network | None:
 
 
 @rule("listens-elsewhere", "the daemon's own manual: bind-address, listen_addresses, listen", BY_LOSS)
-def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that moves, and listens on an address that does not."""
-    there, own = floating_anywhere(original), own_addresses(original)
+    there, own = floating_anywhere(config), own_addresses(config)
     networks = {network(one) for one in there}
-    types = {one.type.partition("@")[0] for one in original.cib.resources} if original.cib else set()
-    for one in original.own if there else ():
+    types = {one.type.partition("@")[0] for one in config.cib.resources} if config.cib else set()
+    for one in config.own if there else ():
         text = one.source.text
         # a daemon that each node has for itself may go out by the node's own address
-        moves = original.cib is None or any(type_ in (one.on_node or one.name) for type_ in types)
+        moves = config.cib is None or any(type_ in (one.on_node or one.name) for type_ in types)
         is_proxy = re.search(r"^(backend|listen|frontend)\s", text, re.MULTILINE) is not None
         for number, line in enumerate(text.splitlines(), 1):
             said = line.partition("#")[0]
@@ -162,13 +162,13 @@ def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("listens-too-early", "Pacemaker Explained, groups: started in the order in which they stand; ip(7): "
           "ip_nonlocal_bind", BY_LOSS)
-def too_early(original: Original, _budget: float) -> Iterator[Finding]:
+def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A daemon that listens on an address which comes later in its group."""
-    cib = original.cib
+    cib = config.cib
     there = floating(cib)
-    if any("ip_nonlocal_bind" in one.source.text for one in original.files):
+    if any("ip_nonlocal_bind" in one.source.text for one in config.files):
         return
-    for source, number, line in lines(original.own):
+    for source, number, line in lines(config.own):
         match = _LISTENS.match(line.partition("#")[0])
         for address in _ADDRESS.findall(match[1]) if match else ():
             for bring in there.get(address, ()):
@@ -181,13 +181,13 @@ def too_early(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("listens-for-itself", "the database's manual: bind-address, listen_addresses", BY_MOVE)
-def for_itself(original: Original, _budget: float) -> Iterator[Finding]:
+def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that only its own node can ask, with an address for others."""
-    cib = original.cib
+    cib = config.cib
     # a proxy on the same node asks for all
-    is_asked = cib is None and floating_anywhere(original) and not any(
-        re.search(r"^\s*(backend|listen|upstream)\s", one.source.text, re.MULTILINE) for one in original.own)
-    for source, number, line in lines(original.own):
+    is_asked = cib is None and floating_anywhere(config) and not any(
+        re.search(r"^\s*(backend|listen|upstream)\s", one.source.text, re.MULTILINE) for one in config.own)
+    for source, number, line in lines(config.own):
         match, said = _FOR_ITSELF.match(line), " ".join(line.partition("#")[0].split())
         if match and is_asked:
             yield at(source.at(number), text=f"{said}: nobody reaches it at the address that moves")
@@ -203,19 +203,19 @@ def for_itself(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("serves-its-own-node", "the daemon's own manual: interface, bind, listen-on", BY_MOVE)
-def own_node(original: Original, _budget: float) -> Iterator[Finding]:
+def own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The one daemon that an address is for, and it listens to its node alone. Beside others it may be for these."""
-    daemons = {one.base for one in original.own if not one.source.text.startswith("#!")}
-    there = sorted(floating_anywhere(original))
-    if original.cib is None and len(daemons) == 1 and there:
-        told = [(source.at(number), line) for source, number, line in lines(original.own) if _LISTENS_SO.match(line)]
+    daemons = {one.base for one in config.own if not one.source.text.startswith("#!")}
+    there = sorted(floating_anywhere(config))
+    if config.cib is None and len(daemons) == 1 and there:
+        told = [(source.at(number), line) for source, number, line in lines(config.own) if _LISTENS_SO.match(line)]
         if told and all(_LISTENS_ALONE.match(line) for _, line in told):
             yield at(*(place for place, _ in told), text="it listens to its own node alone: nobody reaches it at "
                                                          f"{', '.join(there)}")
-    for one in original.cib.resources if original.cib else ():
-        near = [other for other in original.cib.resources if other is not one and other.unit in beside(
-            original.cib, one)] if WEB.match(one.type) and one.type != "haproxy" else []
-        told = [(source.at(number), line) for source, number, line in lines(original.own) if _WEB_LISTENS.match(line)]
+    for one in config.cib.resources if config.cib else ():
+        near = [other for other in config.cib.resources if other is not one and other.unit in beside(
+            config.cib, one)] if WEB.match(one.type) and one.type != "haproxy" else []
+        told = [(source.at(number), line) for source, number, line in lines(config.own) if _WEB_LISTENS.match(line)]
         if any(other.type in ADDRESSES for other in near) and told and all(
                 other.type in (*NO_SERVICE, *STORAGE) for other in near) and all(
                     _WEB_ALONE.match(line) for _, line in told):

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 
 _LONGEST = 15  # characters of an interface's label, in the kernel
 #: Words after which an address is no second one.
@@ -14,9 +14,9 @@ _TAKES_ONE = ("broadcast", "brd", "peer", "netmask", "mask")
 
 
 @rule("address-ignored", "keepalived.conf(5), virtual_ipaddress: one a line, with what belongs to it", BY_LOSS)
-def of_directors(original: Original, _budget: float) -> Iterator[Finding]:
+def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """keepalived reports what it does not take, and starts without it."""
-    for file in original.keepalived:
+    for file in config.keepalived:
         for line in (line for block in file.root.all("vrrp_instance")
                      for line in block.inside("virtual_ipaddress", "virtual_ipaddress_excluded")):
             for before, word in zip(line.words, line.words[1:], strict=False):
@@ -36,9 +36,9 @@ def _is_address(word: str) -> bool:
 
 
 @cib_rule("label-too-long", "ocf_heartbeat_IPaddr2(7): iflabel", BY_LOSS)
-def of_agents(original: Original, _budget: float) -> Iterator[Finding]:
+def of_agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The agent counts the interface's name, too."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         label = f"{one.value('nic')}:{one.value('iflabel')}"
         if one.type == "IPaddr2" and one.value("iflabel") and label.count(":") == 1 and len(label) > _LONGEST:
             yield at(one.parameters["iflabel"][1],

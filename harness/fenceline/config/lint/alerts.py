@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 
 
 @cib_rule("alert-not-there", "Pacemaker Explained, Alerts: path, the same file on every node", BY_LOSS)
-def absent(original: Original, _budget: float) -> Iterator[Finding]:
+def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An alert whose script was handed over, and is elsewhere: nobody hears of the failover."""
-    there = {file.on_node: file.name for file in original.own if file.on_node and file.source.text.startswith("#!")}
-    alerts = [one for block in original.cib.original.all("alerts") for one in block.all("alert")]
+    there = {file.on_node: file.name for file in config.own if file.on_node and file.source.text.startswith("#!")}
+    alerts = [one for block in config.cib.original.all("alerts") for one in block.all("alert")]
     paths = {one.get("path") for one in alerts}
     for one in alerts:
         path = one.get("path")
@@ -21,5 +21,5 @@ def absent(original: Original, _budget: float) -> Iterator[Finding]:
         near = [name for name in free if name.rpartition("/")[2] == path.rpartition("/")[2]] or get_close_matches(
             path, free, 1, 0.85)
         if path not in there and near:
-            yield at(original.cib.at(one), text=f"{one.get('id')}: there is no {path}, but {near[0]} "
+            yield at(config.cib.at(one), text=f"{one.get('id')}: there is no {path}, but {near[0]} "
                                                 f"({there[near[0]]}): nobody is told of anything")

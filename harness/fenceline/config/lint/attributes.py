@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib, Primitive, number
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.placing import allowed
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
@@ -27,21 +27,21 @@ def _measures(one: Primitive) -> str:
 _OTHERS = re.compile(r"SAP|Health|SysInfo|sysinfo|pgsql|mysql|mariadb|galera|redis|rabbit|azure|drbd|storage-mon|booth")
 
 
-def _is_set_elsewhere(original: Original, name: str) -> bool:
+def _is_set_elsewhere(config: SourceConfig, name: str) -> bool:
     """Whether an agent, or a script that was handed over, may set the attribute ``name`` while the cluster runs."""
     if name.startswith("runs_ers_"):  # SAP's enqueue replication, by its system
-        return any(one.value("InstanceName").startswith(f"{name[9:]}_") for one in original.cib.resources)
-    for one in original.cib.resources:
+        return any(one.value("InstanceName").startswith(f"{name[9:]}_") for one in config.cib.resources)
+    for one in config.cib.resources:
         told = _measures(one) if one.type in _NAMED else ""
         if told and (name == told if one.type == "ethmonitor" else name.startswith(told)):
             return True
         is_known = one.kind != "ocf" or one.type in _NAMED or name.startswith("ethmonitor-")
         if not is_known and (_OTHERS.search(one.type) or one.provider not in ("heartbeat", "pacemaker")):
             return True
-    texts = [one.source.text for one in original.files if one.source is not original.cib.source]
+    texts = [one.source.text for one in config.files if one.source is not config.cib.source]
     # the state of a cluster that runs, and what a script does beside its calls of pcs
-    texts.append(original.cib.source.text.partition("<status")[2])
-    texts += re.findall(r"^.*\b(?:attrd_updater|crm_attribute)\b.*$", original.cib.source.text, re.MULTILINE)
+    texts.append(config.cib.source.text.partition("<status")[2])
+    texts += re.findall(r"^.*\b(?:attrd_updater|crm_attribute)\b.*$", config.cib.source.text, re.MULTILINE)
     return any(re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", text) for text in texts)
 
 
@@ -55,9 +55,9 @@ def _values(cib: Cib) -> dict[str, set[str]]:
 
 
 @cib_rule("attribute-nowhere", "Pacemaker Explained, rules: node attributes", BY_LOSS)
-def nowhere(original: Original, _budget: float) -> Iterator[Finding]:
+def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A rule on an attribute, or a value of it, that no node has."""
-    cib = original.cib
+    cib = config.cib
     there = _values(cib)
     # who measures something under a name that no rule asks for
     asked = {one.get("attribute") for location in cib.constraints("rsc_location") for one in location.walk()}
@@ -71,7 +71,7 @@ def nowhere(original: Original, _budget: float) -> Iterator[Finding]:
             if one.tag != "expression" or not name or not cib.nodes or re.match(
                     r"#|fail-count-|last-failure-|master-|promotion-", name):
                 continue
-            if one.get("value-source") not in ("", "literal") or _is_set_elsewhere(original, name):
+            if one.get("value-source") not in ("", "literal") or _is_set_elsewhere(config, name):
                 continue
             if name not in there and re.search(rf"(?<![\w-]){re.escape(name)}=", cib.source.text):
                 continue  # a command sets it in a way that no reader knows
@@ -91,9 +91,9 @@ def nowhere(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("ping-says-nothing", "ocf_pacemaker_ping(7): host_list, multiplier; it is a clone", BY_LOSS)
-def ping(original: Original, _budget: float) -> Iterator[Finding]:
+def ping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Reachability that is measured on one node only, at the service's own address, or against more than there is."""
-    cib = original.cib
+    cib = config.cib
     conditions = [(location, one) for location in cib.constraints("rsc_location") for one in location.walk()
                   if one.tag == "expression"]
     for one in cib.resources:
@@ -103,18 +103,18 @@ def ping(original: Original, _budget: float) -> Iterator[Finding]:
         used = [pair for pair in conditions if pair[1].get("attribute") == name]
         if one.type not in ("ping", "pingd", "ethmonitor") or not used:
             continue
-        if one.cloned is None and len(original.members) > 1:
+        if one.cloned is None and len(config.members) > 1:
             yield at(one.place, text=f"{one.id} is not cloned: only the node where it runs has the attribute {name}")
         instances, place = cib.meta_of(one.cloned).get("clone-max", ("", "")) if one.cloned is not None else ("", "")
-        nodes = allowed(original, {one.id, one.unit})  # one that only votes needs none
+        nodes = allowed(config, {one.id, one.unit})  # one that only votes needs none
         if instances.isdigit() and int(instances) < len(nodes):
             yield at(place, one.place, text=f"{one.id} runs on {instances} of {len(nodes)} nodes: the others never "
                                             f"have the attribute {name}")
-        moved = set(told) & floating_anywhere(original)
+        moved = set(told) & floating_anywhere(config)
         if moved:
             yield at(one.parameters["host_list"][1], text=f"{one.id} asks {', '.join(moved)}, which the cluster moves: "
                                                           "the node that has it always reaches it")
-        elif told and set(told) <= own_addresses(original) | set(original.members):
+        elif told and set(told) <= own_addresses(config) | set(config.members):
             yield at(one.parameters["host_list"][1], text=f"{one.id} asks {', '.join(told)}, a node of the cluster: it "
                                                           "always reaches itself, and says nothing of the network")
         most = number(one.value("multiplier", "1")) * len(told)
@@ -136,9 +136,9 @@ def ping(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("ping-unused", "ocf_pacemaker_ping(7); Pacemaker Explained, rules: moving resources due to connectivity",
           "the network of clients is cut off from the active node")
-def unused(original: Original, _budget: float) -> Iterator[Finding]:
+def unused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What clients can reach is measured, and nothing goes by it."""
-    cib = original.cib
+    cib = config.cib
     words = "attribute", "value", "score-attribute", "score-attribute-mangle"
     asked = " ".join(one.get(word) for one in cib.root.walk() for word in words)
     for one in cib.resources:
@@ -156,9 +156,9 @@ _CLOCK = {"seconds": (0, 59), "minutes": (0, 59), "hours": (0, 23), "monthdays":
 
 
 @cib_rule("time-never", "Pacemaker Explained, rules: date_spec", "no scenario: the clocks of all machines are today's")
-def never(original: Original, _budget: float) -> Iterator[Finding]:
+def never(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """From 22 to 5 is no range: it ends before it begins; and no day has 24 o'clock."""
-    for one in original.cib.root.walk():
+    for one in config.cib.root.walk():
         if one.tag not in ("date_spec", "duration"):
             continue
         for name, value in one.attributes.items():
@@ -168,8 +168,8 @@ def never(original: Original, _budget: float) -> Iterator[Finding]:
             first, last = int(match[1]), int(match[2] or match[1])
             there = _CLOCK.get(name) if one.tag == "date_spec" else None
             if first > last:
-                yield at(original.cib.at(one), text=f"{name}={value} ends before it begins: it never holds; two ranges "
+                yield at(config.cib.at(one), text=f"{name}={value} ends before it begins: it never holds; two ranges "
                                                     "say what is meant")
             elif there and (first > there[1] or last < there[0]):
-                yield at(original.cib.at(one), text=f"{name}={value}: there are {there[0]} to {there[1]}: it never "
+                yield at(config.cib.at(one), text=f"{name}={value}: there are {there[0]} to {there[1]}: it never "
                                                     "holds")

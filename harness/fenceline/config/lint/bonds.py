@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
 from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.finding import BY_KILL, BY_TAKEOVER, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_KILL, BY_TAKEOVER, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import points
 from fenceline.config.convert.xmltree import Element
 from fenceline.config.lint.needs import NO_SERVICE
@@ -55,9 +55,9 @@ def _is_found_at(cib: Cib, web: str, other: str, together: dict[str, set[str]]) 
 
 
 @cib_rule("order-without-colocation", "Pacemaker Explained, constraints: an order says nothing of where", BY_TAKEOVER)
-def order_alone(original: Original, _budget: float) -> Iterator[Finding]:
+def order_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What needs another is after it, and may be on another node."""
-    cib = original.cib
+    cib = config.cib
     together = _linked(pair for one in cib.constraints("rsc_colocation") if points(one.get("score", "INFINITY")) > 0
                        for pair in cib.ties(one))
     parted = _parted(cib)
@@ -78,9 +78,9 @@ def order_alone(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("address-beside-nothing", "Pacemaker Explained, constraints: an order says nothing of where", BY_KILL)
-def beside_nothing(original: Original, _budget: float) -> Iterator[Finding]:
+def beside_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address that waits for a cloned service, and stays where that died."""
-    cib = original.cib
+    cib = config.cib
     together = _linked(pair for one in cib.constraints("rsc_colocation") if points(one.get("score", "INFINITY")) >= 0
                        for pair in cib.ties(one))
     parted = _parted(cib)
@@ -106,9 +106,9 @@ def beside_nothing(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("address-anywhere", "Pacemaker Explained, colocation: with-rsc-role", BY_KILL)
-def anywhere(original: Original, _budget: float) -> Iterator[Finding]:
+def anywhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The address of a replicated database that nothing binds to the promoted instance."""
-    cib = original.cib
+    cib = config.cib
     databases = [name for name in cib.clones if cib.is_promotable(name) and not is_local(cib, name)]
     near = {name for one in cib.constraints("rsc_colocation") for pair in cib.ties(one) for name in pair}
     # where the score of the one that is promoted is the highest: as good as a colocation
@@ -122,9 +122,9 @@ def anywhere(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("colocation-without-score", "Pacemaker Explained, colocation: score, 0 by default", BY_TAKEOVER)
-def weightless(original: Original, _budget: float) -> Iterator[Finding]:
+def weightless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A colocation that Pacemaker ignores: other rules take it as it was meant."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.constraints("rsc_colocation"):
         if points(one.get("score")) == 0 and not any(block.get("score") for block in one.all("resource_set")):
             ties = " and ".join(dict.fromkeys(name for pair in cib.ties(one) for name in pair))
@@ -135,9 +135,9 @@ def weightless(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("colocation-without-order", "Pacemaker Explained, constraints: a colocation says nothing of when",
           BY_TAKEOVER)
-def colocation_alone(original: Original, _budget: float) -> Iterator[Finding]:
+def colocation_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What needs another is where that is, and may start before it."""
-    cib = original.cib
+    cib = config.cib
     serial = {frozenset(pair): cib.at(one) for one in cib.constraints("rsc_order") for pair in cib.ties(one)
               if one.get("kind").lower() == "serialize"}  # never both at once, and nobody is first
     # where something is promoted an order that is not mandatory waits for nothing
@@ -161,9 +161,9 @@ def colocation_alone(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("colocation-without-role", "Pacemaker Explained, colocation: with-rsc-role",
           "the service can't start any more where it is")
-def without_role(original: Original, _budget: float) -> Iterator[Finding]:
+def without_role(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """With any instance of a promotable clone, where it is the promoted one that is needed."""
-    cib = original.cib
+    cib = config.cib
     after = {(cib.unit_of(one.get("first")), cib.unit_of(one.get("then"))) for one in cib.constraints("rsc_order")
              if one.get("first-action").lower() == "promote"}
     for one in cib.constraints("rsc_colocation"):
@@ -180,9 +180,9 @@ def without_role(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("address-of-a-replica", "Pacemaker Explained, colocation: with-rsc-role", BY_KILL)
-def of_a_replica(original: Original, _budget: float) -> Iterator[Finding]:
+def of_a_replica(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The only address of a database is where it may only be read."""
-    cib = original.cib
+    cib = config.cib
     told: dict[str, list[tuple[str, Element]]] = {}
     for one in cib.constraints("rsc_colocation"):
         roles = _words_of(cib, one, "with-rsc", "role")
@@ -205,9 +205,9 @@ def of_a_replica(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("promoted-without-order", "Pacemaker Explained, order: first-action=promote", BY_TAKEOVER)
-def before_promotion(original: Original, _budget: float) -> Iterator[Finding]:
+def before_promotion(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """It waits for the start of what must be promoted first."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.constraints("rsc_order") if cib else ():
         actions = _words_of(cib, one, "first", "action")
         for unit, clone in cib.ties(one):
@@ -222,9 +222,9 @@ def before_promotion(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("order-in-a-circle", "Pacemaker Explained, constraints: order", BY_TAKEOVER)
-def circle(original: Original, _budget: float) -> Iterator[Finding]:
+def circle(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Resources that wait for each other."""
-    cib = original.cib
+    cib = config.cib
     told = [(then, first, one) for one in cib.constraints("rsc_order")
             if one.get("kind", "Mandatory").lower() == "mandatory" and one.get("score", "INFINITY") != "0"
             for then, first in cib.ties(one) if then != first]

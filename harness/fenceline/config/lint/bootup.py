@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable, Iterator
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_MOVE, BY_RETURN, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_MOVE, BY_RETURN, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere
 
 #: Units that do what an agent does under another name.
@@ -32,11 +32,11 @@ def _units(resources: Iterable[Primitive]) -> dict[str, str]:
 
 @cib_rule("enabled-at-boot", "Pacemaker Explained: what the cluster manages must not be started by the system",
           BY_RETURN)
-def enabled(original: Original, _budget: float) -> Iterator[Finding]:
+def enabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A unit that a script enables, and does not disable later, though the cluster has it as a resource."""
-    units = _units(original.cib.resources)
+    units = _units(config.cib.resources)
     found: dict[str, str] = {}
-    for source, number, line in lines(original.files):
+    for source, number, line in lines(config.files):
         for match in _SWITCHES.finditer(line.partition("#")[0]):
             words = [match[1] or "", *match[2].split()]
             for name in (word.removesuffix(".service") for word in words[1:]):
@@ -50,10 +50,10 @@ def enabled(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", BY_MOVE)
-def beside(original: Original, _budget: float) -> Iterator[Finding]:
+def beside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that something else starts on the node which is not to have it."""
-    units = _units(one for one in original.cib.resources if one.cloned is None)
-    for source, number, line in lines(one for one in original.own if _ITSELF.search(one.on_node or one.name)):
+    units = _units(one for one in config.cib.resources if one.cloned is None)
+    for source, number, line in lines(one for one in config.own if _ITSELF.search(one.on_node or one.name)):
         for match in _STARTS.finditer(line.partition("#")[0]):
             name = next(filter(None, match.groups())).removesuffix(".service")
             if name in units:
@@ -62,10 +62,10 @@ def beside(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("address-at-boot", "Pacemaker, keepalived: the address that moves is configured by nobody else", BY_RETURN)
-def address(original: Original, _budget: float) -> Iterator[Finding]:
+def address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address that moves, and that the node's own network has as well."""
-    there = floating_anywhere(original)
-    for source, number, line in lines(one for one in original.own if _NETWORK.search(one.on_node or one.name)):
+    there = floating_anywhere(config)
+    for source, number, line in lines(one for one in config.own if _NETWORK.search(one.on_node or one.name)):
         match = re.match(r"\s*(?:(?:IPADDR|Address)\d*[=\s]+\"?([\d.]+)|addresses:|-\s|ip\s+a\w*\s+add\s)(.*)", line,
                          re.IGNORECASE)
         # others without their prefix are routers and name servers
@@ -76,9 +76,9 @@ def address(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("container-at-boot", "docker run, podman run: --restart; ocf_heartbeat_docker(7): run_opts", BY_RETURN)
-def restarted(original: Original, _budget: float) -> Iterator[Finding]:
+def restarted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A container that its engine starts by itself."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         match = re.search(r"--restart[= ](always|unless-stopped)", one.value("run_opts"))
         if one.type in ("docker", "podman") and match:
             yield at(one.parameters["run_opts"][1], text=f"{one.id}: {match[0]}: a node that boots starts the "
@@ -86,11 +86,11 @@ def restarted(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("mounted-at-boot", "fstab(5): noauto; Pacemaker Explained", BY_RETURN)
-def mounted(original: Original, _budget: float) -> Iterator[Finding]:
+def mounted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A line of fstab for a file system that the cluster mounts on one node."""
-    mounts = {one.value("directory").rstrip("/"): one for one in original.cib.resources if one.type == "Filesystem"
+    mounts = {one.value("directory").rstrip("/"): one for one in config.cib.resources if one.type == "Filesystem"
               and one.cloned is None and len(one.value("directory")) > 1}
-    for source, number, line in lines(original.files):
+    for source, number, line in lines(config.files):
         match = re.search(r"(?:^|[\"'\s])[\w=/.:-]+\s+(/\S+)\s+[a-z]\w+\s+([\w=,.-]+)(?:\s+\d)?", line)
         told = match and mounts.get(match[1].rstrip("/"))
         if told and ("fstab" in line or "fstab" in source.name) and not line.lstrip().startswith("#") \

@@ -6,8 +6,8 @@ import ipaddress
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.limits import InputLimitError
 from fenceline.config.convert.xmltree import Element
 from fenceline.config.lint.addresses import floating, own_addresses
@@ -15,9 +15,9 @@ from fenceline.config.lint.addresses import floating, own_addresses
 _MAX_REPLICAS = 4096
 
 
-def _bundles(original: Original) -> Iterator[tuple[Element, Element | None, int]]:
+def _bundles(config: SourceConfig) -> Iterator[tuple[Element, Element | None, int]]:
     """(a bundle, its network, how many containers it has)."""
-    for one in (one for block in original.cib.original.all("resources") for one in block.walk() if one.tag == "bundle"):
+    for one in (one for block in config.cib.original.all("resources") for one in block.walk() if one.tag == "bundle"):
         engine = next(one.all("docker", "podman", "rkt"), None)
         told = next((value for word in ("replicas", "promoted-max", "masters") if engine is not None
                      and (value := engine.get(word)).isdigit()), "1")
@@ -25,12 +25,12 @@ def _bundles(original: Original) -> Iterator[tuple[Element, Element | None, int]
 
 
 @cib_rule("bundle-network", "Pacemaker Explained, Bundles: ip-range-start, control-port", BY_LOSS)
-def network(original: Original, _budget: float) -> Iterator[Finding]:
+def network(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A bundle that Pacemaker can't reach, or whose addresses are others' already."""
-    cib = original.cib
-    taken = {**dict.fromkeys(own_addresses(original), "a node"),
+    cib = config.cib
+    taken = {**dict.fromkeys(own_addresses(config), "a node"),
              **{address: parts[0].id for address, parts in floating(cib).items()}}
-    for one, told, count in _bundles(original):
+    for one, told, count in _bundles(config):
         name, place = one.get("id"), cib.at(told if told is not None else one)
         first = told.get("ip-range-start") if told is not None else ""
         if not first and any(one.all("primitive")) and not (told is not None and told.get("control-port")):
@@ -51,17 +51,17 @@ def network(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("remote-is-a-member", "Pacemaker Remote: server; a node runs the whole cluster or pacemaker_remote", BY_LOSS)
-def member(original: Original, _budget: float) -> Iterator[Finding]:
+def member(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that only runs pacemaker_remote, at the address of one that runs the whole cluster."""
-    own = own_addresses(original) | set(original.members)
+    own = own_addresses(config) | set(config.members)
     seen: dict[str, Primitive] = {}
-    for one in (one for one in original.cib.resources if one.is_remote and one.value("server")):
+    for one in (one for one in config.cib.resources if one.is_remote and one.value("server")):
         first = seen.setdefault(one.value("server"), one)
         if first is not one:
             yield at(one.parameters["server"][1], first.parameters["server"][1],
                      text=f"{one.id} and {first.id} are both {one.value('server')}: one machine that counts as two, "
                           "and one that is never asked")
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         if one.is_remote and one.value("server") in own:
             yield at(one.parameters["server"][1], text=f"{one.id}: {one.value('server')} is a member of the cluster, "
                                                        "which can't run pacemaker_remote beside it: it never connects")

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import number
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import Settings
 
 
 @cib_rule("no-room", "Pacemaker Explained, Utilization and Placement Strategy", BY_LOSS)
-def no_room(original: Original, _budget: float) -> Iterator[Finding]:
+def no_room(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that is larger than each node, or needs what none has."""
-    cib = original.cib
-    told = original.option("placement-strategy")
+    cib = config.cib
+    told = config.option("placement-strategy")
     if told is None or told.value.lower() == "default":
         needs = [place for one in cib.resources for _, place in cib.settings(one.element, "utilization").values()]
         if needs and any(cib.settings(node, "utilization") for node in cib.nodes.values()):

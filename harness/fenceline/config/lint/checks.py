@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.handed import Handed
-from fenceline.config.adopt.original import File, Original
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.handed import InputFile
+from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.convert.keepalivedtext import misspelt_ids
@@ -33,22 +33,22 @@ _STOPS = re.compile(r"(?:systemctl|service|rc-service)\s+(?:(?:-\S+\s+)*stop\s+(
                     r"init\.d/([\w-]+)\s+stop")
 
 
-def _commands(original: Original) -> Iterator[tuple[File, Directive, str, str]]:
+def _commands(config: SourceConfig) -> Iterator[tuple[File, Directive, str, str]]:
     """(file, the check, the place of its command, the command with the text of the script that it runs)"""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for block in one.root.all("vrrp_script", "vrrp_track_process", "track_process"):
             told = block.last("script", "process")
             if block.body is not None and told is not None:
-                file = script_of(original, told.value)
+                file = script_of(config, told.value)
                 lines = [line for line in (file.source.text.splitlines() if file else ()) if line.lstrip()[:1] != "#"]
                 yield one, block, one.at(told), "\n".join((told.value, *lines))
 
 
 @rule("check-pings-itself", "keepalived.conf(5), vrrp_script: a machine outside, as a router", BY_LOSS)
-def pings_itself(original: Original, _budget: float) -> Iterator[Finding]:
+def pings_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director that asks itself, or its partner, whether clients reach it."""
-    moved, own = floating_anywhere(original), own_addresses(original)
-    for _, block, place, text in _commands(original):
+    moved, own = floating_anywhere(config), own_addresses(config)
+    for _, block, place, text in _commands(config):
         told = ADDRESS.findall(text) if _PINGS.search(text) else []
         if told and all(address in moved | own or address.startswith("127.") for address in told):
             whose = "the address that moves" if set(told) & moved else "the director's own" if told[0].startswith(
@@ -63,9 +63,9 @@ def pings_itself(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("check-of-no-daemon", "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process", BY_KILL)
-def no_daemon(original: Original, _budget: float) -> Iterator[Finding]:
+def no_daemon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A process that is called otherwise: it is never there."""
-    for _, block, place, text in _commands(original):
+    for _, block, place, text in _commands(config):
         names = _PROCESS.findall(text) if "process" not in block.name else [
             PurePosixPath(text.split()[0].strip("\"'")).name]
         for name in dict.fromkeys(one.removesuffix(".service") for one in names):
@@ -77,15 +77,15 @@ def no_daemon(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("check-of-what-is-stopped", "keepalived.conf(5), notify_backup; track_script: without a weight it is a fault",
       BY_LOSS)
-def of_stopped(original: Original, _budget: float) -> Iterator[Finding]:
+def of_stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that is stopped on the standby, whose check keeps the standby out."""
     found: dict[str, dict[str, None]] = {}
-    for one in (one for told in instances(original).values() for one in told):
-        for script, place, lines in _notified(original, one):
+    for one in (one for told in instances(config).values() for one in told):
+        for script, place, lines in _notified(config, one):
             for match in _STOPS.finditer(lines):
                 name = next(filter(None, match.groups())).removesuffix(".service")
-                if any(re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", _text(original, check))
-                       for check in _asked(original, one)):
+                if any(re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", _text(config, check))
+                       for check in _asked(config, one)):
                     where = script.source.at(lines[:match.start()].count("\n") + 1) if script else place
                     found.setdefault(name, {}).update(dict.fromkeys((where, place)))
     for name, places in found.items():
@@ -94,11 +94,11 @@ def of_stopped(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("master-stops-service", "keepalived.conf(5), notify_master: run when it becomes master", BY_LOSS)
-def stopped_by_master(original: Original, _budget: float) -> Iterator[Finding]:
+def stopped_by_master(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director that stops what it is to serve when it takes the addresses."""
-    for one in (one for told in instances(original).values() for one in told):
+    for one in (one for told in instances(config).values() for one in told):
         for told in (told for block in (one.block, one.synced or one.block) for told in block.all("notify_master")):
-            script = script_of(original, told.value)
+            script = script_of(config, told.value)
             text = script.source.text if script and not re.search(r"\bcase\b|\$\{?[1-9]", script.source.text) else \
                 "" if script else told.value
             for match in _STOPS.finditer(text):
@@ -108,34 +108,34 @@ def stopped_by_master(original: Original, _budget: float) -> Iterator[Finding]:
                                                      "addresses are there, and nobody answers")
 
 
-def _notified(original: Original, one: Instance) -> Iterator[tuple[Handed | None, str, str]]:
+def _notified(config: SourceConfig, one: Instance) -> Iterator[tuple[InputFile | None, str, str]]:
     """(the script, where it is named, what it does) of all that is run when ``one`` is no longer master."""
     blocks = [one.block, *([one.synced] if one.synced else [])]
     for told in (told for block in blocks for told in block.all("notify", "notify_backup", "notify_fault")):
-        script = script_of(original, told.value)
+        script = script_of(config, told.value)
         yield script, one.file.at(told), script.source.text if script else told.value
 
 
-def _asked(original: Original, one: Instance) -> Iterator[Directive]:
+def _asked(config: SourceConfig, one: Instance) -> Iterator[Directive]:
     """The checks whose failure is a fault of ``one``."""
     for word, tag in (("track_script", "vrrp_script"), ("track_process", "vrrp_track_process")):
         for tracked in one.block.inside(word):
-            found = defined(original, one.file, tag, tracked.name)
+            found = defined(config, one.file, tag, tracked.name)
             weight = found[1].last("weight") if found else None
             if found and "weight" not in tracked.words and (weight is None or weight.value == "0"):
                 yield found[1]
 
 
-def _text(original: Original, check: Directive) -> str:
+def _text(config: SourceConfig, check: Directive) -> str:
     told = check.last("script", "process")
-    script = script_of(original, told.value) if told else None
+    script = script_of(config, told.value) if told else None
     return f"{told.value if told else ''} {script.source.text if script else ''}"
 
 
 @rule("check-on-some-only", "keepalived.conf(5), track_script: of each director", BY_KILL)
-def on_some(original: Original, _budget: float) -> Iterator[Finding]:
+def on_some(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director that does not look at what all others do: it takes the addresses with a dead service."""
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         tracked = [{inner.name for block in (one.block, one.synced or one.block)
                     for inner in block.inside("track_script", "track_process")}
                    for one in told]
@@ -152,20 +152,20 @@ def on_some(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("condition-unknown", "keepalived.conf(5), conditional configuration: @config-id; keepalived -i", BY_LOSS)
-def condition(original: Original, _budget: float) -> Iterator[Finding]:
+def condition(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A line that is meant for a director which is called otherwise."""
-    for one in original.files:
+    for one in config.files:
         for name, (meant, line) in misspelt_ids(one.source.text).items() if one.kind == "keepalived.conf" else ():
             yield at(one.source.at(line), text=f"@{name}: no director is called so (but {meant}): nobody reads this "
                                                "line")
 
 
 @rule("slow-check", "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop", BY_KILL)
-def slow_check(original: Original, budget: float) -> Iterator[Finding]:
+def slow_check(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A check that comes later than the service may be away."""
-    tracked = {inner.name for told in instances(original).values() for one in told
+    tracked = {inner.name for told in instances(config).values() for one in told
                for inner in one.block.inside("track_script")}
-    for one in original.keepalived:
+    for one in config.keepalived:
         for block in one.root.all("vrrp_script", "virtual_server"):
             told = block.last("interval", "delay_loop")
             fall = block.last("fall")

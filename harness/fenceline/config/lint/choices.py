@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.cibvalues import BOOLEANS
 from fenceline.config.convert.failoverdomain import is_set
@@ -34,11 +34,11 @@ _MUST = {"script": ("file",), "fs": ("device", "mountpoint"), "clusterfs": ("dev
 
 
 @rule("keepalived-refuses", "keepalived.conf(5); keepalived --config-test", BY_LOSS)
-def keepalived(original: Original, _budget: float) -> Iterator[Finding]:
+def keepalived(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A value that keepalived does not know: it takes its own, or leaves the block out."""
     def inside(block: Directive) -> Iterator[Directive]:
         yield from (one for one in block.body or () if one.body is None)
-    for file in original.keepalived:
+    for file in config.keepalived:
         for block in file.root.all("vrrp_instance", "virtual_server"):
             told = [*inside(block), *(one for outer in block.all("authentication") for one in inside(outer))]
             for one in told:
@@ -52,9 +52,9 @@ def keepalived(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("agent-refuses", "the agent's metadata", BY_LOSS)
-def agents(original: Original, _budget: float) -> Iterator[Finding]:
+def agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A value that an agent does not know: it does not start."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         for (type_, word), known in _AGENTS.items():
             if one.type == type_ and one.value(word) and one.value(word).lower() not in map(str.lower, known):
                 yield at(one.parameters[word][1], text=f"{one.id}: {word} is {one.value(word)}, which is none of "
@@ -62,9 +62,9 @@ def agents(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-told-less", "cluster.conf(5); the agents' metadata: required parameters", BY_LOSS)
-def told_less(original: Original, _budget: float) -> Iterator[Finding]:
+def told_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or a device of cluster.conf without what it needs, or with what makes it fail."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     every = list(root.walk()) if root else []
     devices = [one for one in every if one.tag == "fencedevice"]
     for one in every:

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import short_name
 from fenceline.config.adopt.fencetimes import BY_KEYS
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_SPLIT, Finding, at, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_SPLIT, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
 from fenceline.config.convert.source import Source
 from fenceline.config.convert.volumes import volume_of
@@ -19,9 +19,9 @@ _RECOVERY = ("", "restart", "relocate", "disable", "restart-disable")
 _LONGEST = 30  # s: a node that is gone for as long does not come back by itself
 
 
-def _conf(original: Original) -> tuple[Source, list[Element]]:
+def _conf(config: SourceConfig) -> tuple[Source, list[Element]]:
     """cluster.conf and all its elements; none where there is none."""
-    source, root = original.cluster_conf or (Source("", ""), None)
+    source, root = config.cluster_conf or (Source("", ""), None)
     return source, list(root.walk()) if root is not None else []
 
 
@@ -30,10 +30,10 @@ def _number(one: Element, word: str, otherwise: int) -> int:
 
 
 @rule("quorum-disk-asks-itself", "qdisk(5), heuristic: a machine outside, as a router", BY_SPLIT)
-def asks_itself(original: Original, _budget: float) -> Iterator[Finding]:
+def asks_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A heuristic that is true on the node which nobody reaches, or that comes too late."""
-    source, elements = _conf(original)
-    strange = floating_anywhere(original) | {"127.0.0.1", "localhost"} | set(original.members)
+    source, elements = _conf(config)
+    strange = floating_anywhere(config) | {"127.0.0.1", "localhost"} | set(config.members)
     for disk in (one for one in elements if one.tag == "quorumd"):
         patience = _number(disk, "interval", 1) * _number(disk, "tko", 10)
         for one in (one for one in elements if one.tag in ("fs", "clusterfs") and one.get("device")):
@@ -60,9 +60,9 @@ def asks_itself(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-fencing-late", "fenced(8): post_fail_delay", BY_LOSS)
-def late(original: Original, _budget: float) -> Iterator[Finding]:
+def late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lost node that is not fenced for a long time, or by a person first."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     manual = {one.get("name"): one for one in elements if one.get("agent") == "fence_manual"}
     for one in elements:
         if one.tag == "fence_daemon" and _number(one, "post_fail_delay", 0) >= _LONGEST:
@@ -84,10 +84,10 @@ def late(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-not-unfenced", "fence_scsi(8), fence_mpath(8); cluster.conf(5): unfence", BY_SPLIT)
-def not_unfenced(original: Original, _budget: float) -> Iterator[Finding]:
+def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Fencing by keys on the disk, and a node that never puts its own there; or by a switch, which opens again the
     others' ports."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     keys = {one.get("name") for one in elements if one.tag == "fencedevice"
             and one.get("agent") in BY_KEYS}
     opened = {one.get("name") for block in elements if block.tag == "unfence" for one in block.walk()
@@ -102,9 +102,9 @@ def not_unfenced(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-path-left", "Red Hat, Cluster Administration (RHEL 6), fabric fencing with redundant paths", BY_SPLIT)
-def path_left(original: Original, _budget: float) -> Iterator[Finding]:
+def path_left(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way to the disks that is opened at the start, and left open when the node is fenced."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     nodes = [one for one in elements if one.tag == "clusternode"]
     known = {port for node in nodes for port in _ports(node, "fence")}
     for node in nodes:
@@ -135,9 +135,9 @@ _OF_DISKS = re.compile("clvm|lvm|gfs|dlm|iscsi|multipath|drbd|rpc|mount|raid|vg|
 
 @rule("cman-inside-out", "Red Hat, Cluster Administration (RHEL 6), HA resource behaviour: a parent starts first",
       BY_LOSS)
-def inside_out(original: Original, _budget: float) -> Iterator[Finding]:
+def inside_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system inside of what reads it, and a resource that is in no service."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     for one in (one for service in elements if service.tag == "service" for one in service.walk()
                 if one.tag in _DAEMONS and not _OF_DISKS.search(one.get("file") + one.get("name") + one.get("ref"))):
         for disk in (disk for disk in one.walk() if disk.tag in _DISKS):
@@ -156,9 +156,9 @@ def inside_out(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-domain-without-order", "Red Hat, Cluster Administration (RHEL 6), failover domains: ordered", BY_LOSS)
-def without_order(original: Original, _budget: float) -> Iterator[Finding]:
+def without_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Priorities that nobody reads."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     for one in elements:
         ranks = {node.get("priority") for node in one.all("failoverdomainnode")}
         if one.tag == "failoverdomain" and len(ranks) > 1 and one.get("ordered", "0") in ("0", "no"):
@@ -167,9 +167,9 @@ def without_order(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-service-words", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, depend", BY_KILL)
-def words(original: Original, _budget: float) -> Iterator[Finding]:
+def words(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that needs one which there is not, or recovers in a way that there is not."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     services = [one for one in elements if one.tag in ("service", "vm") and not one.get("ref")]
     known = {f"{one.tag}:{one.get('name')}" for one in services}
     for one in services:
@@ -177,10 +177,10 @@ def words(original: Original, _budget: float) -> Iterator[Finding]:
             yield at(source.at(one.line), text=f"{one.get('name')}: recovery={one.get('recovery')}: there are "
                                                f"{', '.join(_RECOVERY[1:])}: it is restarted where it failed, and "
                                                "nowhere else")
-        if one.get("exclusive", "0") not in ("0", "no") and len(services) >= len(original.members) > 1:
+        if one.get("exclusive", "0") not in ("0", "no") and len(services) >= len(config.members) > 1:
             yield at(source.at(one.line),
                      text=f"{one.get('name')} is exclusive, and there are {len(services)} services on "
-                          f"{len(original.members)} nodes: when a node is lost none is free for it")
+                          f"{len(config.members)} nodes: when a node is lost none is free for it")
         needs = one.get("depend") if ":" in one.get("depend") else f"service:{one.get('depend')}"
         if needs == f"{one.tag}:{one.get('name')}":
             yield at(source.at(one.line), text=f"{one.get('name')} depends on itself: it waits for its own start")
@@ -190,9 +190,9 @@ def words(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-other-disk", "what moves is on the disk that moves with it", BY_LOSS)
-def other_disk(original: Original, _budget: float) -> Iterator[Finding]:
+def other_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service whose files are on the disk of another, or whose volume group nobody activates."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     for rm in (one for one in elements if one.tag == "rm"):
         shared = resources_of(rm)
         parts = {service.get("name"): started(service, shared) for service in rm.all("service")}
@@ -222,9 +222,9 @@ def other_disk(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-fsid-twice", "exports(5): fsid", BY_LOSS)
-def fsid(original: Original, _budget: float) -> Iterator[Finding]:
+def fsid(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems that clients of NFS take for one."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     seen: dict[str, Element] = {}
     for one in (one for one in elements if one.tag in ("fs", "clusterfs") and one.get("fsid")):
         first = seen.setdefault(one.get("fsid"), one)
@@ -235,9 +235,9 @@ def fsid(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-guest-of-another", "fence_vmware_soap(8): uuid, port", BY_LOSS)
-def uuid(original: Original, _budget: float) -> Iterator[Finding]:
+def uuid(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that are said to be one machine."""
-    source, elements = _conf(original)
+    source, elements = _conf(config)
     seen: dict[str, tuple[str, Element]] = {}
     for node in (one for one in elements if one.tag == "clusternode"):
         for one in (one for one in node.walk() if one.tag == "device" and one.get("uuid")):

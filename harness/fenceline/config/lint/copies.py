@@ -6,9 +6,9 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_NOTHING, Finding, at, rule
-from fenceline.config.adopt.handed import SBD_SETTINGS, SERVICE, Handed
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_NOTHING, Diagnostic, at, rule
+from fenceline.config.adopt.handed import SBD_SETTINGS, SERVICE, InputFile
+from fenceline.config.adopt.original import SourceConfig
 
 #: Settings of sbd that are a node's own.
 _ITS_OWN = re.compile(r"SBD_(WATCHDOG_DEV|OPTS|SYNC_RESOURCE_STARTUP)=")
@@ -17,7 +17,7 @@ _ALIKE = {"haproxy.cfg": re.compile(r"(server|default_backend|use_backend|balanc
           "ldirectord.cf": re.compile(""), "exports": re.compile("/"), "booth.conf": re.compile("")}
 
 
-def _said(one: Handed) -> list[tuple[int, str]]:
+def _said(one: InputFile) -> list[tuple[int, str]]:
     """(line, words) of all that its copies must have, too."""
     found = [(number, " ".join(text.split())) for number, line in enumerate(one.source.text.splitlines(), 1)
              if (text := line.partition("#")[0])]
@@ -29,7 +29,7 @@ def _said(one: Handed) -> list[tuple[int, str]]:
     return [(number, text) for number, text in found if text and pattern.match(text)]
 
 
-def _where(one: Handed, mine: list[tuple[int, str]], here: Counter[str], its: list[tuple[int, str]],
+def _where(one: InputFile, mine: list[tuple[int, str]], here: Counter[str], its: list[tuple[int, str]],
            there: Counter[str]) -> str:
     """The first line that the other has not; where that has more, the place at which it has it."""
     found = next((number for number, text in mine if there[text] < here[text]), None)
@@ -41,10 +41,10 @@ def _where(one: Handed, mine: list[tuple[int, str]], here: Counter[str], its: li
 
 
 @rule("copies-differ", "drbd.conf(5), sbd(8), cluster.conf(5), exports(5): the same on all nodes", BY_NOTHING)
-def differ(original: Original, _budget: float) -> Iterator[Finding]:
+def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The same file of two nodes says two things."""
-    first: dict[tuple[str, str], Handed] = {}
-    for one in original.files:
+    first: dict[tuple[str, str], InputFile] = {}
+    for one in config.files:
         if one.kind not in ("drbd.conf", SBD_SETTINGS, "cluster.conf") and not (
                 one.kind == SERVICE and one.base in _ALIKE):
             continue

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.original import File, Original, nodes_of
+from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.original import File, SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of, in_one_network, network
 from fenceline.config.lint.addresses import floating_anywhere
@@ -35,9 +35,9 @@ _MOST_HOSTS = 65536
 
 
 @rule("corosync-refuses", "votequorum(5), corosync.conf(5); Corosync's own checks", BY_LOSS)
-def refused(original: Original, _budget: float) -> Iterator[Finding]:
+def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Words that Corosync does not take together, and numbers that are there twice."""
-    corosync = original.corosync
+    corosync = config.corosync
     if corosync is None:
         return
     nodes = nodes_of(corosync)
@@ -96,14 +96,14 @@ def refused(original: Original, _budget: float) -> Iterator[Finding]:
         yield at(ties.place, corosync.last("quorum", "two_node").place,
                  text="auto_tie_breaker and two_node: Corosync takes one of them only, and switches two_node off")
     for word in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
-        if original.has_device and _is_on(corosync, word):
+        if config.has_device and _is_on(corosync, word):
             yield at(corosync.last("quorum", word).place, text=f"{word} with a quorum device: Corosync does not start")
-    if ties and not original.has_device and votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
+    if ties and not config.has_device and votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
         does = "does not start" if _is_on(corosync, "last_man_standing") else "switches it off"
         yield at(ties.place, text=f"auto_tie_breaker with {votes(corosync)} votes and without wait_for_all: Corosync "
                                   f"{does}")
     expected = corosync.last("quorum", "expected_votes")
-    if original.has_device and corosync.last("quorum", "device", "votes") is None:
+    if config.has_device and corosync.last("quorum", "device", "votes") is None:
         uneven = next((node for node in nodes if _told(node).get("quorum_votes", "1") != "1"), None)
         if expected is not None or uneven is not None:
             yield at(expected.place if expected else corosync.at(uneven),
@@ -112,9 +112,9 @@ def refused(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("links-together", "corosync.conf(5), ringX_addr: links are independent networks", BY_LINK)
-def together(original: Original, _budget: float) -> Iterator[Finding]:
+def together(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two links that one cable or switch takes along, or that cross."""
-    corosync = original.corosync
+    corosync = config.corosync
     nodes = [node for node in (nodes_of(corosync) if corosync else []) if len(addresses_of(node)) > 1]
     one_network, is_sure = in_one_network(nodes)
     if one_network:
@@ -131,10 +131,10 @@ def together(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("link-elsewhere", "corosync.conf(5), ringX_addr: the same link is one network", BY_LINK)
-def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node has an address of another network on one of its links, and no site of its own: the other links of all
     nodes are together."""
-    nodes = nodes_of(original.corosync) if original.corosync else []
+    nodes = nodes_of(config.corosync) if config.corosync else []
     links = {name: [network(addresses_of(node).get(name, "")) for node in nodes]
              for name in (addresses_of(nodes[0]) if len(nodes) > 1 else ())}
     together = {name for name, told in links.items() if None not in told and len(set(told)) == 1}
@@ -142,17 +142,17 @@ def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
         rare = [index for index, one in enumerate(told) if told.count(one) == 1]
         if None not in told and len(set(told)) == 2 and rare and not set(told) & {links[one][0] for one in together}:
             node = nodes[rare[-1]]
-            yield at(original.corosync.at(node.last(name, f"{name}:")),
+            yield at(config.corosync.at(node.last(name, f"{name}:")),
                      text=f"{addresses_of(node)[name]} is in another network than {name} of the other nodes: the link "
                           "is dead, unless it is routed")
 
 
 @rule("quorum-device-inside", "corosync-qdevice(8): it must run on a machine that is no node", BY_LOSS)
-def inside(original: Original, _budget: float) -> Iterator[Finding]:
+def inside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The one who decides is lost with the node that it is on."""
-    corosync = original.corosync
+    corosync = config.corosync
     told = corosync.last("quorum", "device", "net", "host") if corosync else None
-    if told and told.value in floating_anywhere(original):
+    if told and told.value in floating_anywhere(config):
         yield at(told.place, text=f"the quorum device {told.value} is at an address that the cluster moves: who has "
                                   "the service decides, and nobody does while it moves")
     for node in nodes_of(corosync) if told else ():
@@ -162,20 +162,20 @@ def inside(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("token-long", "corosync.conf(5), token: in milliseconds", BY_LOSS)
-def long(original: Original, budget: float) -> Iterator[Finding]:
+def long(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A lost node that nobody misses before its services must be back."""
-    told = original.corosync.last("totem", "token") if original.corosync else None
+    told = config.corosync.last("totem", "token") if config.corosync else None
     if told is not None and re.fullmatch(r"\d{1,10}", told.value) and int(told.value) / 1000 > min(_LONGEST, budget):
         yield at(told.place, text=f"token {told.value} ms: a lost node is missed after {int(told.value) / 1000:g} s: "
                                   f"its services can't be back within {min(_LONGEST, budget):g} s")
 
 
 @rule("token-short", "corosync.conf(5), token", "the active node stands still for a moment, or is overloaded")
-def token(original: Original, _budget: float) -> Iterator[Finding]:
+def token(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that is busy for a moment is taken for dead."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     told = [(one.get("token"), source.at(one.line)) for one in (root.all("totem") if root else ())]
-    if original.corosync and (own := original.corosync.last("totem", "token")):
+    if config.corosync and (own := config.corosync.last("totem", "token")):
         told.append((own.value, own.place))
     for value, place in told:
         # 0.65 s for each node beyond two come to it, by default to any

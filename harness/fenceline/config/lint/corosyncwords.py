@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.original import Original, interfaces_of, nodes_of
+from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.convert.corosynclinks import addresses_of
 
 #: {a section: its words}. Unknown ones are ignored, and the default holds.
@@ -34,9 +34,9 @@ _VALUES = {"provider": ("corosync_votequorum",), "transport": ("knet", "udp", "u
 
 
 @rule("corosync-word-unknown", "corosync.conf(5), votequorum(5)", BY_LOSS)
-def unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A word that is spelt otherwise, which Corosync ignores, or a value with which it does not start."""
-    corosync = original.corosync
+    corosync = config.corosync
     if corosync is None or "totem" not in corosync.source.text:
         return
     blocks = [("totem", one) for one in corosync.root.all("totem")]
@@ -58,9 +58,9 @@ def unknown(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("links-of-one-port", "corosync.conf(5), interface: linknumber, mcastport", BY_LINK)
-def ports(original: Original, _budget: float) -> Iterator[Finding]:
+def ports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is said of a link twice, or of one that there is not."""
-    corosync = original.corosync
+    corosync = config.corosync
     links = interfaces_of(corosync) if corosync else []
     seen: dict[str, str] = {}
     there = {name for node in (nodes_of(corosync) if corosync else ()) for name in addresses_of(node)}

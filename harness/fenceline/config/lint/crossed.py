@@ -8,8 +8,8 @@ from itertools import combinations
 
 from fenceline.config.adopt.cibview import Primitive, short_name
 from fenceline.config.adopt.fencetimes import hosts, is_sbd
-from fenceline.config.adopt.finding import BY_HANG, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.devices import BMCS, fences, is_pdu
 from fenceline.config.lint.numbering import exchanged
 
@@ -32,10 +32,10 @@ def plugs(device: Primitive) -> list[tuple[str, str]]:
 
 
 @cib_rule("fences-another", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", BY_HANG)
-def crossed(original: Original, _budget: float) -> Iterator[Finding]:
+def crossed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes of which each is switched in the place of the other."""
-    cib = original.cib
-    members = [short_name(name) for name in original.members]
+    cib = config.cib
+    members = [short_name(name) for name in config.members]
     if not fences(cib):
         return
     told: dict[str, tuple[str, str]] = {}
@@ -57,31 +57,31 @@ def crossed(original: Original, _budget: float) -> Iterator[Finding]:
         what = "; ".join(f"{name}: {what}" for name, what in told.values())
         yield at(*told, text=f"{what}: a lost node goes on, and a healthy one is switched in its place")
     if not told:
-        yield from _addresses(original)
+        yield from _addresses(config)
 
 
-def _addresses(original: Original) -> Iterator[Finding]:
+def _addresses(config: SourceConfig) -> Iterator[Diagnostic]:
     """BMCs that are numbered as the nodes are, but for two."""
-    asked = {short_name(hosts(one)[0]): one for one in original.cib.devices
+    asked = {short_name(hosts(one)[0]): one for one in config.cib.devices
              if one.type in BMCS and len(hosts(one)) == 1}
-    if pair := exchanged(original, {name: _ip(one) for name, one in asked.items()}):
+    if pair := exchanged(config, {name: _ip(one) for name, one in asked.items()}):
         yield at(*(asked[name].parameters["ip" if asked[name].value("ip") else "ipaddr"][1] for name in pair),
                  text=_EXCHANGED.format(" and ".join(pair)))
 
 
 @rule("heartbeat-wrong-bmc", "ha.cf(5), stonith_host: the plugin's words are of the node that is to be fenced", BY_HANG)
-def of_another(original: Original, _budget: float) -> Iterator[Finding]:
+def of_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """BMCs of stonith_host lines that are exchanged, or one for both nodes."""
     told: dict[str, set[str]] = {}
     places: dict[str, list[str]] = {}
-    for one in original.ha_cf:
+    for one in config.ha_cf:
         for line, words in one.all("stonith_host"):
             if words[1:2] == ("external/ipmi",) and len(words) > 3:
                 name = short_name(words[2])
                 told.setdefault(name, set()).add(words[3])
                 places.setdefault(name, []).append(one.at(line))
     asked = {name: next(iter(addresses)) for name, addresses in told.items() if len(addresses) == 1}
-    if pair := exchanged(original, asked):
+    if pair := exchanged(config, asked):
         yield at(*(place for name in pair for place in places[name]), text=_EXCHANGED.format(" and ".join(pair)))
     for one, other in combinations(asked, 2):
         if asked[one] == asked[other]:
@@ -95,10 +95,10 @@ def _ip(device: Primitive) -> str:
 
 
 @cib_rule("outlet-of-two", "Pacemaker Explained, Fencing: pcmk_host_map", BY_HANG)
-def of_two(original: Original, _budget: float) -> Iterator[Finding]:
+def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One outlet, or one guest, that is said to be two nodes."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
-    for device in original.cib.devices if fences(original.cib) else ():
+    for device in config.cib.devices if fences(config.cib) else ():
         place = next((device.parameters[word][1] for word in ("pcmk_host_map", "port", "plug")
                       if word in device.parameters), device.place)
         # a hypervisor of its own has names of its own

@@ -6,9 +6,9 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
 from fenceline.config.convert.names import is_address
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, own_addresses
@@ -23,12 +23,12 @@ _ON = {"1": "on", "true": "on", "yes": "on", "0": "off", "2": "2"}
 
 
 @rule("galera-refuses", "MariaDB, Galera Cluster: mandatory options", BY_LOSS)
-def galera(original: Original, _budget: float) -> Iterator[Finding]:
+def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Options by which the nodes of a Galera cluster part. A replica by statements has the same trouble."""
-    copies = original.cib is not None and any(
-        one.type in ("mysql", "mariadb") and one.cloned is not None and original.cib.is_promotable(one.cloned.get("id"))
-        for one in original.cib.resources)
-    for file in original.own:
+    copies = config.cib is not None and any(
+        one.type in ("mysql", "mariadb") and one.cloned is not None and config.cib.is_promotable(one.cloned.get("id"))
+        for one in config.cib.resources)
+    for file in config.own:
         told = {word.replace("-", "_"): pair for (_, word), pair in read_ini(file).told.items()}
         is_galera = any(word.startswith("wsrep_") for word in told)
         for word, (wanted, why) in _GALERA.items() if is_galera or copies else ():
@@ -41,11 +41,11 @@ def galera(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("galera-for-itself", "MariaDB: bind-address", BY_DEATH)
-def for_itself(original: Original, _budget: float) -> Iterator[Finding]:
+def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks for databases which listen to their own node alone."""
     asked = any(re.search(r"^\s*server\s+\S+\s+(?!127\.|localhost)\S+:3306\b", one.source.text, re.MULTILINE)
-                for one in original.own)
-    for file in original.own if asked and original.cib is None else ():
+                for one in config.own)
+    for file in config.own if asked and config.cib is None else ():
         for (_, word), (value, place) in read_ini(file).told.items():
             if word.replace("_", "-") == "bind-address" and value in ("127.0.0.1", "localhost", "::1"):
                 yield at(place, text=f"bind-address is {value}, and the proxy asks at the nodes' own addresses: nobody "
@@ -54,11 +54,11 @@ def for_itself(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("replica-not-let-in", "PostgreSQL: pg_hba.conf, replication; max_wal_senders, synchronous_standby_names",
           BY_LOSS)
-def not_let_in(original: Original, _budget: float) -> Iterator[Finding]:
+def not_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that the promoted instance sends away, or one that is waited for and never comes."""
-    databases = replicated(original)
-    own = {one for one in own_addresses(original) | floating_anywhere(original) if is_address(one) and ":" not in one}
-    for file in original.own:
+    databases = replicated(config)
+    own = {one for one in own_addresses(config) | floating_anywhere(config) if is_address(one) and ":" not in one}
+    for file in config.own:
         told = [(source.at(number), line.partition("#")[0].split()) for source, number, line in lines([file])]
         hosts = [(place, words) for place, words in told if len(words) > 4 and re.match("host", words[0])
                  or words[:1] == ["local"]]
@@ -75,23 +75,23 @@ def not_let_in(original: Original, _budget: float) -> Iterator[Finding]:
                           f"there: no replica of {databases[0].id} ever follows")
         for (_, word), (value, place) in read_ini(file).told.items():
             if word == "max_wal_senders" and databases and value.isdigit() and 0 < int(value) < len(
-                    original.members) - 1:
-                yield at(place, text=f"max_wal_senders is {value}, and there are {len(original.members) - 1} replicas: "
+                    config.members) - 1:
+                yield at(place, text=f"max_wal_senders is {value}, and there are {len(config.members) - 1} replicas: "
                                      "one of them never follows")
             if word == "synchronous_standby_names" and value:
                 names = set(re.findall(r"[A-Za-z_][\w.-]*", re.sub(r"\b(FIRST|ANY)\b", "", value)))
-                wanted = names & set(original.members) if not databases else names
-                if names and (wanted and not databases or databases and not names & set(original.members)) and any(
-                        one.type.startswith(("pgsql", "postgresql")) for one in original.cib.resources):
+                wanted = names & set(config.members) if not databases else names
+                if names and (wanted and not databases or databases and not names & set(config.members)) and any(
+                        one.type.startswith(("pgsql", "postgresql")) for one in config.cib.resources):
                     yield at(place, text=f"each write waits for {', '.join(sorted(names))}, and no such replica "
                                          "connects: writes hang for ever")
 
 
 @cib_rule("redis-for-itself", "redis.conf: bind, port; ocf_heartbeat_redis(7): port", BY_LOSS)
-def redis(original: Original, _budget: float) -> Iterator[Finding]:
+def redis(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Redis that its replicas, or its own agent, do not find."""
-    told = next((one for one in original.cib.resources if one.type == "redis"), None)
-    files = [one for one in original.own if told is not None and "redis" in (one.on_node or one.name)]
+    told = next((one for one in config.cib.resources if one.type == "redis"), None)
+    files = [one for one in config.own if told is not None and "redis" in (one.on_node or one.name)]
     for source, number, line in lines(files):
         match = re.match(r"\s*(bind|port|requirepass|replicaof|slaveof|min-(?:replicas|slaves)-to-write|save)\s+"
                          r"(.+?)\s*$", line)
@@ -99,8 +99,8 @@ def redis(original: Original, _budget: float) -> Iterator[Finding]:
             yield at(source.at(number), text="requirepass without masterauth: replicas are sent away by the promoted "
                                              "one, and have none of its records")
         elif match and match[1].endswith("to-write") and match[2].isdigit() and int(match[2]) > len(
-                original.members) - 2:
-            yield at(source.at(number), text=f"{match[0].strip()}, and with one of {len(original.members)} nodes lost "
+                config.members) - 2:
+            yield at(source.at(number), text=f"{match[0].strip()}, and with one of {len(config.members)} nodes lost "
                                              "there are fewer: nobody can write after a failover")
         elif match and match[0].strip() == 'save ""' and not re.search(r"^\s*appendonly\s+yes", source.text, re.M):
             yield at(source.at(number), text=f"{told.id} keeps nothing on a disk: started again in its place it is "

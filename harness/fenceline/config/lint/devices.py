@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib, Primitive
 from fenceline.config.adopt.fencetimes import BY_KEYS, hosts, is_sbd, single
-from fenceline.config.adopt.finding import BY_HANG, BY_RETURN, BY_SPLIT, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.finding import BY_HANG, BY_RETURN, BY_SPLIT, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.adopt.outlets import PDUS
 from fenceline.config.convert.cibvalues import is_true
 from fenceline.config.convert.fencedevices import IPMI
@@ -42,12 +42,12 @@ def _address(device: Primitive) -> tuple[str, str, str]:
 
 
 @cib_rule("one-bmc-for-all", "fence_ipmilan(8): ip; a BMC switches the machine that it is in", BY_HANG)
-def one_bmc(original: Original, _budget: float) -> Iterator[Finding]:
+def one_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A BMC that is said to fence several nodes: it always switches its own."""
-    cib = original.cib
-    members = {name.split(".")[0] for name in original.members}
+    cib = config.cib
+    members = {name.split(".")[0] for name in config.members}
     seen: dict[tuple[str, str, str], Primitive] = {}
-    links = {one.value for node in (nodes_of(original.corosync) if original.corosync else ())
+    links = {one.value for node in (nodes_of(config.corosync) if config.corosync else ())
              for one in node.body or () if one.name.startswith("ring")}
     for device in cib.devices if fences(cib) else ():
         if device.type not in BMCS or not _address(device)[0]:
@@ -75,18 +75,18 @@ def one_bmc(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("power-supplies-apart", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", BY_HANG)
-def supplies(original: Original, _budget: float) -> Iterator[Finding]:
+def supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node with two power supplies, each switched alone: it is never off."""
-    cib = original.cib
+    cib = config.cib
     if not fences(cib):
         return
     units = {device.id: device for device in cib.devices if is_pdu(device.type)}
     levels: dict[str, list[tuple[str, set[str]]]] = {}
     for one in (one for block in cib.root.all("fencing-topology") for one in block.all("fencing-level")):
         names = set(devices_in(one))
-        for target in targets_of(cib, original.members, one)[1]:
+        for target in targets_of(cib, config.members, one)[1]:
             levels.setdefault(target, []).append((cib.at(one), names))
-    for name in original.members:
+    for name in config.members:
         mine = {one.id for one in units.values() if name.split(".")[0] in {host.split(".")[0] for host in hosts(one)}}
         if len({_address(units[one])[0] for one in mine}) < 2:
             continue
@@ -101,33 +101,33 @@ def supplies(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("startup-fencing", "Pacemaker Explained, cluster options: startup-fencing", BY_SPLIT)
-def startup(original: Original, _budget: float) -> Iterator[Finding]:
+def startup(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes that were never seen are taken for dead."""
-    told = original.option("startup-fencing")
-    if told is not None and not original.cib.is_on("startup-fencing", True) and original.cib.is_on(
+    told = config.option("startup-fencing")
+    if told is not None and not config.cib.is_on("startup-fencing", True) and config.cib.is_on(
             "stonith-enabled", True):
         yield at(told.place, text="startup-fencing is off: at a start a node that nobody has seen is taken for dead, "
                                   "and its services are started while they may run there")
-    if original.cib.is_on("enable-startup-probes", True) is False:
-        yield at(original.option("enable-startup-probes").place,
+    if config.cib.is_on("enable-startup-probes", True) is False:
+        yield at(config.option("enable-startup-probes").place,
                  text="enable-startup-probes is off: what runs already on a node that joins is not seen, and is "
                       "started elsewhere, too")
 
 
 @cib_rule("off-is-not-sure", "fence_ipmilan(8): method", BY_HANG)
-def cycled(original: Original, _budget: float) -> Iterator[Finding]:
+def cycled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that says that it is done before it looked."""
-    for device in original.cib.devices if fences(original.cib) else ():
+    for device in config.cib.devices if fences(config.cib) else ():
         if device.value("method").lower() == "cycle":
             yield at(device.parameters["method"][1], text=f"{device.id}: method=cycle: it tells of success before the "
                                                           "node is off, and whether it ever was")
 
 
 @cib_rule("not-unfenced", "fence_scsi(8), fence_mpath(8): provides=unfencing", BY_RETURN)
-def not_unfenced(original: Original, _budget: float) -> Iterator[Finding]:
+def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node whose key was taken from the disk never gets it back. pcs says so itself when it makes the device."""
-    cib = original.cib
-    is_script = any(one.kind == "pcs" for one in original.files)
+    cib = config.cib
+    is_script = any(one.kind == "pcs" for one in config.files)
     for device in cib.devices if fences(cib) and not is_script else ():
         if device.type in BY_KEYS and device.meta.get("provides", ("", ""))[0] != "unfencing":
             yield at(device.place, text=f"{device.id} ({device.type}) has no provides=unfencing: no node registers its "
@@ -141,9 +141,9 @@ def _kind(disk: str) -> tuple[str, str]:
 
 
 @cib_rule("disk-not-fenced", "fence_scsi(8), fence_mpath(8): devices", BY_HANG)
-def not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
+def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk from which the lost node is not shut out."""
-    cib = original.cib
+    cib = config.cib
     keys = [one for one in cib.devices if one.type in BY_KEYS and one.value("devices")]
     told = {disk for one in keys for disk in re.split(r"[,\s]+", one.value("devices")) if disk}
     others = any(one not in keys for one in cib.devices)  # they switch the whole node off, maybe
@@ -156,9 +156,9 @@ def not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("addresses-stay", "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key", BY_HANG)
-def addresses_stay(original: Original, _budget: float) -> Iterator[Finding]:
+def addresses_stay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who is shut out of the disks only goes on with its addresses."""
-    cib = original.cib
+    cib = config.cib
     there = floating(cib)
     if fences(cib) and cib.devices and all(device.type in BY_KEYS for device in cib.devices) and there:
         yield at(*(one.place for told in there.values() for one in told), remark=True,
@@ -168,22 +168,22 @@ def addresses_stay(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", BY_HANG)
-def stopped(original: Original, _budget: float) -> Iterator[Finding]:
+def stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that somebody switched off."""
-    for device in original.cib.devices if fences(original.cib) else ():
+    for device in config.cib.devices if fences(config.cib) else ():
         value, place = device.meta.get("target-role", ("", ""))
         if value.lower() == "stopped":
             whom = hosts(device)
             yield at(place, text=f"{device.id} is stopped (target-role): nobody uses it to fence "
-                                 f"{' and '.join(whom) or 'anybody'}", node=single(original, whom))
+                                 f"{' and '.join(whom) or 'anybody'}", node=single(config, whom))
 
 
 @cib_rule("device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", BY_HANG)
-def not_monitored(original: Original, _budget: float) -> Iterator[Finding]:
+def not_monitored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nobody hears of a BMC that died, until it is needed."""
-    missing = [device for device in (original.cib.devices if fences(original.cib) else ())
+    missing = [device for device in (config.cib.devices if fences(config.cib) else ())
                if not any(op.interval > 0 for op in device.ops("monitor")) and not is_sbd(device)]
-    if missing and not is_true(original.cib.properties, "maintenance-mode", False):
+    if missing and not is_true(config.cib.properties, "maintenance-mode", False):
         yield at(*(device.place for device in missing), remark=True,
                  text=f"{', '.join(device.id for device in missing)}: no monitor: a device that is dead is noticed "
                       "when it is needed")

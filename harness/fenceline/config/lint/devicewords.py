@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Primitive
 from fenceline.config.adopt.fencetimes import hosts, single
-from fenceline.config.adopt.finding import BY_HANG, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.lint.addresses import floating_anywhere
 from fenceline.config.lint.devices import BMCS, fences
@@ -28,9 +28,9 @@ def _has(device: Primitive, word: str) -> bool:
 
 
 @cib_rule("device-told-less", "the fencing agent's metadata: ip, username, password, lanplus", BY_HANG)
-def less(original: Original, _budget: float) -> Iterator[Finding]:
+def less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that can't log in, though those of the other nodes can."""
-    devices = [one for one in original.cib.devices if one.kind == "stonith"] if fences(original.cib) else []
+    devices = [one for one in config.cib.devices if one.kind == "stonith"] if fences(config.cib) else []
     for device in devices:
         likes = [one for one in devices if one.type == device.type and one is not device]
         missing = [word for word in _WORDS if likes and not _has(device, word)
@@ -41,16 +41,16 @@ def less(original: Original, _budget: float) -> Iterator[Finding]:
             missing.append("ip")
         if missing:
             places = [place for _, place in list(device.parameters.values())[:1]]
-            yield at(device.place, *places, node=single(original, hosts(device)),
+            yield at(device.place, *places, node=single(config, hosts(device)),
                      text=f"{device.id} ({device.type}) is not told {', '.join(missing)}"
                           f"{', as the others are' if likes else ''}: it can't switch {' or '.join(hosts(device))}")
 
 
 @cib_rule("device-may-not", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", BY_HANG)
-def may_not(original: Original, _budget: float) -> Iterator[Finding]:
+def may_not(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device with rights that are not enough, at an address that moves, or that is taken for everybody's."""
-    cib = original.cib
-    moved = floating_anywhere(original)
+    cib = config.cib
+    moved = floating_anywhere(config)
     for device in cib.devices if fences(cib) else ():
         word = next((name for name in _WORDS["ip"] if name in device.parameters), "")
         if device.value("privlvl").lower() in ("user", "callback"):
@@ -65,7 +65,7 @@ def may_not(original: Original, _budget: float) -> Iterator[Finding]:
                      text=f"{device.id}: pcmk_delay_max is {most:g} s, and pcmk_delay_base {base:g} s: Pacemaker takes "
                           f"{most:g} s for all, and nothing of that is by chance")
         if device.value("pcmk_host_check") == "none" and device.type in BMCS and len(hosts(device)) == 1 and len(
-                original.members) > 1:
+                config.members) > 1:
             yield at(device.parameters["pcmk_host_check"][1],
                      text=f"{device.id}: with pcmk_host_check=none it is used for every node, and switches "
                           f"{hosts(device)[0]} alone")

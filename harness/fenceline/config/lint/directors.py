@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_RETURN, Finding, at, rule
-from fenceline.config.adopt.handed import Handed
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_RETURN, Diagnostic, at, rule
+from fenceline.config.adopt.handed import InputFile
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network
 from fenceline.config.lint.keepalived import Instance, instances, script_of
@@ -40,9 +40,9 @@ def _scheme(name: str) -> str:
 
 @rule("directors-apart", "keepalived.conf(5), vrrp_instance: interface; RFC 5798: a virtual router is of one network",
       BY_LOSS)
-def apart(original: Original, _budget: float) -> Iterator[Finding]:
+def apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One virtual router in two networks."""
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         first, *others = told
         for other in others:
             here, there = other.word("interface"), first.word("interface")
@@ -61,9 +61,9 @@ def apart(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("tracks-no-card", "keepalived.conf(5), track_interface: an interface that is down is a fault", BY_LOSS)
-def no_card(original: Original, _budget: float) -> Iterator[Finding]:
+def no_card(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An interface that is called as on another machine: kernels that say ens3 have no eth0."""
-    for one in (one for told in instances(original).values() for one in told):
+    for one in (one for told in instances(config).values() for one in told):
         mine = _scheme(one.word("interface"))
         for card in one.block.inside("track_interface"):
             if {mine[:2], _scheme(card.name)[:2]} == {"en", "et"}:
@@ -73,10 +73,10 @@ def no_card(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("address-in-two-instances", "keepalived.conf(5), virtual_ipaddress", BY_RETURN)
-def address_twice(original: Original, _budget: float) -> Iterator[Finding]:
+def address_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address that two instances of one director move."""
     seen: dict[tuple[int, str], tuple[str, str]] = {}
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         for one in told:
             for text, place in _addresses(one):
                 first, there = seen.setdefault((id(one.file), text.partition("/")[0]), (name, place))
@@ -86,9 +86,9 @@ def address_twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("preempt-delay-void", "keepalived.conf(5), preempt_delay: the initial state must be BACKUP", BY_RETURN)
-def void(original: Original, _budget: float) -> Iterator[Finding]:
+def void(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """preempt_delay is cleared where the initial state is MASTER."""
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         for one in told:
             if one.is_master and one.block.last("preempt_delay") is not None:
                 yield at(one.at("preempt_delay"),
@@ -97,12 +97,12 @@ def void(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("virtual-server-elsewhere", "keepalived.conf(5), virtual_server: one of the addresses that move", BY_LOSS)
-def server_elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+def server_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server at an address that no director ever has."""
-    there = floating_anywhere(original)
-    fixed = {address.name.partition("/")[0] for one in original.keepalived
+    there = floating_anywhere(config)
+    fixed = {address.name.partition("/")[0] for one in config.keepalived
              for address in one.root.inside("static_ipaddress")}
-    for one in original.keepalived:
+    for one in config.keepalived:
         for server in one.root.all("virtual_server"):
             address = server.words[1] if len(server.words) > 1 else ""
             if re.fullmatch(r"\d+(\.\d+){3}", address) and there and address not in there | fixed:
@@ -111,10 +111,10 @@ def server_elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("sync-group-unknown", "keepalived.conf(5), vrrp_sync_group", BY_RETURN)
-def group_unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def group_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A member that is called otherwise: it moves alone."""
-    known = {block.value for one in original.keepalived for block in one.root.all("vrrp_instance")}
-    for one in original.keepalived:
+    known = {block.value for one in config.keepalived for block in one.root.all("vrrp_instance")}
+    for one in config.keepalived:
         for group in one.root.all("vrrp_sync_group"):
             for member in group.inside("group"):
                 if member.name not in known:
@@ -123,10 +123,10 @@ def group_unknown(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("sync-group-alone", "keepalived.conf(5), vrrp_sync_group", BY_RETURN)
-def group_alone(original: Original, _budget: float) -> Iterator[Finding]:
+def group_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group of one, and another instance that prefers the same director moves without it."""
-    best = {name: id(max(told, key=lambda one: one.priority).file) for name, told in instances(original).items()}
-    for one in original.keepalived:
+    best = {name: id(max(told, key=lambda one: one.priority).file) for name, told in instances(config).items()}
+    for one in config.keepalived:
         groups = [(group, {member.name for member in group.inside("group")})
                   for group in one.root.all("vrrp_sync_group")]
         left = {block.value for block in one.root.all("vrrp_instance")} - {name for _, told in groups for name in told}
@@ -146,40 +146,40 @@ _KILLS = re.compile(r"(?:\S*/)?(?:killall|pkill)\s(?!(?:.*\s)?-(?:0|s\s?0)\b)|"
                     r"(?:\S*/)?(?:systemctl\s(?:\S+\s)*(?:restart|stop)\b|service\s\S+\s(?:restart|stop)\b)")
 
 
-def _commands(original: Original) -> Iterator[tuple[str, str]]:
+def _commands(config: SourceConfig) -> Iterator[tuple[str, str]]:
     """(the command of a vrrp_script, its place)"""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for block in one.root.all("vrrp_script"):
             for told in block.all("script"):
                 yield " ".join(told.words[1:]), one.at(told)
 
 
-def _checks(original: Original) -> Iterator[tuple[str, str, Handed | None]]:
+def _checks(config: SourceConfig) -> Iterator[tuple[str, str, InputFile | None]]:
     """(a vrrp_script, where its command stands, the script that it runs, if that was handed over)"""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for block in one.root.all("vrrp_script"):
             command = block.last("script")
             path = next((word for word in command.value.split() if "/" in word), "") if command else ""
-            yield path, one.at(command or block), script_of(original, path)
+            yield path, one.at(command or block), script_of(config, path)
 
 
 @rule("check-of-nothing", "keepalived.conf(5), vrrp_script: a check fails by its exit code", BY_KILL)
-def of_nothing(original: Original, _budget: float) -> Iterator[Finding]:
+def of_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that can't fail, asks where nobody listens, or runs a script of another name."""
-    for command, place in _commands(original):
+    for command, place in _commands(config):
         if match := _FOR_A_SHELL.match(command):
             yield at(place, text=f"{command}: since keepalived 1.3 no shell reads it, and {match[1] or match[2]} is a "
                                  "word like any other: the check always fails (sh -c '...' has one)")
         elif _KILLS.match(command):
             yield at(place, text=f"{command}: each check ends what it should look at" + (
                 ": it sends a signal that is not 0" if "kill" in command else ""))
-    checks = list(_checks(original))
-    used = {PurePosixPath(word).name for one in original.files for word in re.findall(r"/[\w./-]+", one.source.text)}
-    listens = {port for one in original.own for port in re.findall(r"^\s*bind\s+\S*:(\d+)", one.source.text, re.M)}
+    checks = list(_checks(config))
+    used = {PurePosixPath(word).name for one in config.files for word in re.findall(r"/[\w./-]+", one.source.text)}
+    listens = {port for one in config.own for port in re.findall(r"^\s*bind\s+\S*:(\d+)", one.source.text, re.M)}
     for path, place, file in checks:
         name = PurePosixPath(path).name
         if file is None:
-            near = get_close_matches(name, [one.base for one in original.own if one.base not in used], 1, 0.75)
+            near = get_close_matches(name, [one.base for one in config.own if one.base not in used], 1, 0.75)
             if near and name:
                 yield at(place, text=f"{path}: no such script was handed over, but {near[0]}, which nobody runs: a "
                                      "check that can't be run always fails")
@@ -201,10 +201,10 @@ def of_nothing(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("real-server-wrong", "keepalived.conf(5), virtual_server: lb_kind, real_server", BY_LOSS)
-def real_servers(original: Original, _budget: float) -> Iterator[Finding]:
+def real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server that is the director itself, or is there twice; directors that forward otherwise."""
     kinds: dict[tuple[str, ...], tuple[str, str]] = {}
-    for one in original.keepalived:
+    for one in config.keepalived:
         for server in one.root.all("virtual_server"):
             seen: dict[tuple[str, ...], str] = {}
             for real in server.all("real_server"):

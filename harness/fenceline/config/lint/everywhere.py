@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_NOTHING, Finding, at, rule
+from fenceline.config.adopt.finding import BY_NOTHING, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 
 _FILTERS = "the nodes do not copy the same databases: after a failover records are missing"
 _NAMES = "tables are not found after a failover, by the names that clients give them"
@@ -28,11 +28,11 @@ _ALIKE = {"1": "on", "true": "on", "yes": "on", "0": "off", "false": "off", "no"
 
 
 @rule("settings-differ", "MySQL, smb.conf(5), idmapd.conf(5): the same on all servers", BY_NOTHING)
-def differ(original: Original, _budget: float) -> Iterator[Finding]:
+def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting that one node has otherwise than another."""
     told: dict[tuple[str, str], dict[str, list[tuple[str, str]]]] = {}  # {(file, word): {node: [(value, place)]}}
     heads: dict[tuple[str, str], str] = {}
-    for one in (one for one in original.own if one.node):
+    for one in (one for one in config.own if one.node):
         heads[one.base, one.node] = one.source.at(1)
         for source, number, line in lines([one]):
             match = re.match(r"\s*([a-z][\w -]*?)\s*=\s*(.*?)\s*(?:[#;].*)?$", line, re.IGNORECASE)

@@ -8,53 +8,53 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Finding, at, rule
+from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere, network
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.storage import mounts
 
 
-def _mounted(original: Original) -> set[str]:
+def _mounted(config: SourceConfig) -> set[str]:
     """The folders of all file systems that move."""
-    found = {one.value("directory") for one in (original.cib.resources if original.cib else ())
+    found = {one.value("directory") for one in (config.cib.resources if config.cib else ())
              if one.type == "Filesystem" and one.cloned is None}
-    found |= {[*word.split("::"), "", ""][2] for one in original.haresources for _, words in one.lines for word in words
+    found |= {[*word.split("::"), "", ""][2] for one in config.haresources for _, words in one.lines for word in words
               if word.startswith("Filesystem::")}
-    if original.cluster_conf is not None:
-        found |= {one.get("mountpoint") for one in original.cluster_conf[1].walk() if one.tag == "fs"}
+    if config.cluster_conf is not None:
+        found |= {one.get("mountpoint") for one in config.cluster_conf[1].walk() if one.tag == "fs"}
     return found - {"", "/"}
 
 
-def _exports(original: Original) -> Iterator[tuple[str, str, str]]:
+def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """(place, folder, options) of each line of exports, and of each client of cluster.conf."""
-    is_server = any(True for _ in mounts(original)) or original.cluster_conf is not None
-    for source, number, line in lines(original.own if is_server else ()):
+    is_server = any(True for _ in mounts(config)) or config.cluster_conf is not None
+    for source, number, line in lines(config.own if is_server else ()):
         match = re.match(r"\s*\"?(/[^\s\"]*)\"?\s+(\S*\((?:[^()]*\b(?:rw|ro)\b[^()]*)\).*)", line)
         if match and not line.lstrip().startswith("#"):
             yield source.at(number), match[1], match[2]
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         yield from ((source.at(one.line), "", f"({one.get('options')})") for one in root.walk()
                     if one.tag == "nfsclient" and one.get("options"))
 
 
 @rule("exports-lose-writes", "exports(5): async", "the active node loses its power while records are written")
-def lossy(original: Original, _budget: float) -> Iterator[Finding]:
+def lossy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that says that it has written before it has."""
-    for place, folder, options in _exports(original):
+    for place, folder, options in _exports(config):
         if re.search(r"[(,]async[,)]", options):
             yield at(place, text=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk: "
                                  "a power cut loses it, and clients don't know")
 
 
 @rule("exports-stay-behind", "exports(5); what moves is on the disk that moves", BY_LOSS)
-def behind(original: Original, _budget: float) -> Iterator[Finding]:
+def behind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of several exports one that is on each node's own disk."""
-    folders = _mounted(original)
+    folders = _mounted(config)
     # what is only read may be the same on all nodes
-    told = [(place, folder) for place, folder, options in _exports(original) if folder and "rw" in options]
+    told = [(place, folder) for place, folder, options in _exports(config) if folder and "rw" in options]
 
     def moves(folder: str) -> bool:
         return any(is_under(folder, one) for one in folders)
@@ -66,11 +66,11 @@ def behind(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("exported-twice", "ocf_heartbeat_exportfs(7); exports(5)", BY_MOVE)
-def twice(original: Original, _budget: float) -> Iterator[Finding]:
+def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What an agent exports where it is mounted, and each node's own file exports everywhere."""
-    agents = {one.value("directory").rstrip("/"): one for one in (original.cib.resources if original.cib else ())
+    agents = {one.value("directory").rstrip("/"): one for one in (config.cib.resources if config.cib else ())
               if one.type == "exportfs" and one.value("directory")}
-    for place, folder, _ in _exports(original):
+    for place, folder, _ in _exports(config):
         if (one := agents.get(folder.rstrip("/"))) is not None:
             yield at(place, text=f"{folder} is exported by {one.id}, and by each node's own file, too: the NFS server "
                                  "has it before it is mounted, and after the agent has stopped, so that it stays busy")
@@ -83,14 +83,14 @@ def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
 
 
 @rule("exported-to-nobody", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", BY_LOSS)
-def clients(original: Original, _budget: float) -> Iterator[Finding]:
+def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An export for a network that is nearly called as the one where its address is."""
-    moved = [address for address in floating_anywhere(original) if network(address)]
+    moved = [address for address in floating_anywhere(config) if network(address)]
     there = set(map(network, moved))
-    told = [(one.id, *one.parameters["clientspec"]) for one in (original.cib.resources if original.cib else ())
+    told = [(one.id, *one.parameters["clientspec"]) for one in (config.cib.resources if config.cib else ())
             if one.type == "exportfs" and "clientspec" in one.parameters]
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         told += [(one.get("name"), one.get("target"), source.at(one.line)) for one in root.walk()
                  if one.tag == "nfsclient" and one.get("target")]
     served = [one for _, spec, _ in told for one in _networks(spec)]
@@ -103,10 +103,10 @@ def clients(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", BY_LOSS, of_cib=True)
-def state(original: Original, _budget: float) -> Iterator[Finding]:
+def state(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that moves with its disk, and leaves behind what it knows of its clients."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         if one.type == "nfsserver" and one.cloned is None and not one.value("nfs_shared_infodir") and any(
-                other.type == "Filesystem" and other.unit == one.unit for other in original.cib.resources):
+                other.type == "Filesystem" and other.unit == one.unit for other in config.cib.resources):
             yield at(one.place, remark=True, text=f"{one.id} has no nfs_shared_infodir: what it knows of its clients "
                                                   "(locks, sessions) stays on the node that is lost")

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, rule
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere
 
 #: (what only this daemon's file has, a line by which it listens, what such a line has that takes IPv6, how it is said)
@@ -23,9 +23,9 @@ _DAEMONS = (
 
 
 @rule("address-of-other-family", "keepalived.conf(5): virtual_ipaddress, virtual_ipaddress_excluded", BY_LOSS)
-def other_family(original: Original, _budget: float) -> Iterator[Finding]:
+def other_family(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance is of the family of its first address, and takes no others but as excluded ones."""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for block in one.root.all("vrrp_instance"):
             told = list(block.inside("virtual_ipaddress"))
             strange = [address for address in told if (":" in address.name) != (":" in told[0].name)]
@@ -37,11 +37,11 @@ def other_family(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("listens-by-ipv4-only", "the daemon's own manual: bind, listen, inet_protocols, interface", BY_LOSS)
-def by_ipv4_only(original: Original, _budget: float) -> Iterator[Finding]:
+def by_ipv4_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address by IPv6 that moves, and a daemon that nobody reaches there."""
-    there = sorted(one for one in floating_anywhere(original) if ":" in one and not one.startswith("fe80"))
-    for marks, listens, takes, instead in _DAEMONS if there and original.cib is None else ():
-        mine = [one for one in original.own if re.search(marks, one.source.text, re.MULTILINE)]
+    there = sorted(one for one in floating_anywhere(config) if ":" in one and not one.startswith("fe80"))
+    for marks, listens, takes, instead in _DAEMONS if there and config.cib is None else ():
+        mine = [one for one in config.own if re.search(marks, one.source.text, re.MULTILINE)]
         told = [(source.at(number), "".join(match.groups(""))) for source, number, line in lines(mine)
                 if (match := re.match(listens, line.partition("#")[0]))]
         if told and not any(re.search(takes, words) for _, words in told):

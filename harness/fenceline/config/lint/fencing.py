@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import short_name
 from fenceline.config.adopt.fencetimes import ASK_ONLY, BY_KEYS, delays, fencing_seconds, hosts, is_sbd, single, waits
-from fenceline.config.adopt.finding import BY_HANG, BY_SPLIT, FINDINGS, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_HANG, BY_SPLIT, FINDINGS, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.placing import allowed, lets_nobody, scores
 from fenceline.config.convert.cibvalues import points, seconds
 from fenceline.config.convert.fencedevices import TOYS
@@ -22,22 +22,22 @@ _NO_POWER = (*BY_KEYS, "fence_sbd", "fence_kdump", "fence_watchdog", "fence_virt
 
 
 @cib_rule("fencing-off", "Pacemaker Explained, Fencing: a cluster without fencing is not supported", BY_SPLIT)
-def fencing_off(original: Original, _budget: float) -> Iterator[Finding]:
+def fencing_off(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """stonith-enabled is false, or there is no device."""
-    if not original.cib.is_on("stonith-enabled", True):
-        place = original.option("stonith-enabled").place
+    if not config.cib.is_on("stonith-enabled", True):
+        place = config.option("stonith-enabled").place
         yield at(place, text="stonith-enabled is false: a lost node is taken for dead without being made so; in a "
                              "split both sides run the services")
-    elif not original.cib.devices and not original.cib.has_watchdog and not any(
-            " stonith create " in note for note in original.unread):
-        yield at(original.cib.source.at(1), text="fencing is on and there is no device: Pacemaker starts nothing so, "
+    elif not config.cib.devices and not config.cib.has_watchdog and not any(
+            " stonith create " in note for note in config.unread):
+        yield at(config.cib.source.at(1), text="fencing is on and there is no device: Pacemaker starts nothing so, "
                                                  "and recovers nothing")
 
 
 @cib_rule("not-after-fencing", "Pacemaker Explained, resource meta-attributes: requires", BY_HANG)
-def too_soon(original: Original, _budget: float) -> Iterator[Finding]:
+def too_soon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that does not wait until the lost node is off."""
-    cib, places = original.cib, {}
+    cib, places = config.cib, {}
     for one in cib.resources if fences(cib) else ():
         value, place = one.meta.get("requires", ("", ""))
         if value.lower() in ("nothing", "quorum") and one.cloned is None and not one.is_remote:
@@ -48,29 +48,29 @@ def too_soon(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("toy-fencing", "the agent's own metadata: for tests only", BY_HANG)
-def toy_fencing(original: Original, _budget: float) -> Iterator[Finding]:
+def toy_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that switches nothing."""
-    for device in original.cib.devices if original.cib else ():
+    for device in config.cib.devices if config.cib else ():
         if device.type in TOYS:
             yield at(device.place, text=f"{device.id}: {device.type} makes no node safe: it is for trying out")
 
 
 @cib_rule("no-fencing-delay", "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay", BY_SPLIT)
-def no_delay(original: Original, _budget: float) -> Iterator[Finding]:
+def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes, and nobody who waits: they shoot each other."""
-    cib = original.cib
-    if not original.is_two_node or not fences(cib) or all(one.type in BY_KEYS for one in cib.devices):
+    cib = config.cib
+    if not config.is_two_node or not fences(cib) or all(one.type in BY_KEYS for one in cib.devices):
         return
-    if points(_property(original, "priority-fencing-delay")) or seconds(_property(original, "priority-fencing-delay")):
+    if points(_property(config, "priority-fencing-delay")) or seconds(_property(config, "priority-fencing-delay")):
         if not any(points(one.meta.get("priority", ("0", ""))[0]) for one in cib.resources):
-            yield at(original.option("priority-fencing-delay").place,
+            yield at(config.option("priority-fencing-delay").place,
                      text="priority-fencing-delay and no resource with a priority: it delays nothing")
         return
-    told = delays(original)
-    if any(host.lower() not in original.known_nodes and (device.value("pcmk_delay_base") or device.value("delay"))
+    told = delays(config)
+    if any(host.lower() not in config.known_nodes and (device.value("pcmk_delay_base") or device.value("delay"))
            for device in cib.devices for host in hosts(device)):
         return  # it is for somebody whose name is wrong, which is told
-    if misspelt(original).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
+    if misspelt(config).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
         return  # it was meant
     if not any(told.values()) and not any(seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
         yield at(*(one.place for one in cib.devices),
@@ -83,28 +83,28 @@ def no_delay(original: Original, _budget: float) -> Iterator[Finding]:
                       "the same, that much later")
 
 
-def _exchanged(original: Original, budget: float) -> set[str]:
+def _exchanged(config: SourceConfig, budget: float) -> set[str]:
     """The lines of the devices that fence each other's nodes."""
-    return {place for one in FINDINGS["fences-another"](original, budget) for place in one.places}
+    return {place for one in FINDINGS["fences-another"](config, budget) for place in one.places}
 
 
 @cib_rule("delay-wrong-way",
           "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's own node", BY_SPLIT)
-def delay_wrong_way(original: Original, budget: float) -> Iterator[Finding]:
+def delay_wrong_way(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """The node that the services prefer is the one that is shot at once."""
-    cib = original.cib
-    if not original.is_two_node or not fences(cib):
+    cib = config.cib
+    if not config.is_two_node or not fences(cib):
         return
-    told = delays(original)
+    told = delays(config)
     preferred = set()
     for unit in sorted({one.unit for one in cib.resources}):
-        told_of = scores(original, {unit, *(one.id for one in cib.units[unit])}, promoted=True)
-        best = max((told_of.get(name, 0) for name in original.members), default=0)
-        where = {name for name in original.members if told_of.get(name, 0) == best}
+        told_of = scores(config, {unit, *(one.id for one in cib.units[unit])}, promoted=True)
+        best = max((told_of.get(name, 0) for name in config.members), default=0)
+        where = {name for name in config.members if told_of.get(name, 0) == best}
         preferred |= where if len(where) == 1 else set()
     if len(told) != 2 or len(preferred) != 1:
         return
-    if _exchanged(original, budget):
+    if _exchanged(config, budget):
         return  # whom a device says that it fences is wrong
     home = next(iter(preferred))
     other = next((name for name in told if name != home), None)
@@ -118,17 +118,17 @@ def delay_wrong_way(original: Original, budget: float) -> Iterator[Finding]:
 @cib_rule("device-on-its-own-node",
           "Red Hat, Configuring and managing high availability clusters: a device that fences one node is kept off it",
           BY_HANG)
-def on_its_own_node(original: Original, _budget: float) -> Iterator[Finding]:
+def on_its_own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device for one node that may run there."""
-    cib = original.cib
+    cib = config.cib
     if not fences(cib):
         return
-    banned = {one.id: set(original.members) - set(allowed(original, {one.id})) for one in cib.devices}
-    left = set(original.members) - {host for one in cib.devices for host in hosts(one)}  # that is told
+    banned = {one.id: set(config.members) - set(allowed(config, {one.id})) for one in cib.devices}
+    left = set(config.members) - {host for one in cib.devices for host in hosts(one)}  # that is told
     for device in cib.devices:
         told = hosts(device)
-        where = allowed(original, {device.id})
-        if any(strange_nodes(original, one) for one in cib.constraints("rsc_location")
+        where = allowed(config, {device.id})
+        if any(strange_nodes(config, one) for one in cib.constraints("rsc_location")
                if device.id in cib.located(one)):
             continue  # it was meant to be kept off: the name is wrong
         if not banned[device.id] and any(set(told) < others for others in banned.values()):
@@ -137,7 +137,7 @@ def on_its_own_node(original: Original, _budget: float) -> Iterator[Finding]:
             continue  # there is nothing to reach but the node itself, or a disk that all have
         if left and (banned[device.id] == left or len(cib.devices) == 1):
             continue  # it is for whom nobody fences: its list is wrong
-        if len(told) == 1 and told[0] in original.members and told[0] in where and len(where) > 1:
+        if len(told) == 1 and told[0] in config.members and told[0] in where and len(where) > 1:
             # it was kept off another one, which is no use
             wrong = [cib.at(one) for one in cib.constraints("rsc_location") if device.id in cib.located(one)
                      and points(one.get("score", "0")) < 0]
@@ -149,19 +149,19 @@ def on_its_own_node(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("device-nowhere", "Pacemaker Explained, Fencing: a device is used by a node on which it is not banned",
           BY_HANG)
-def nowhere(original: Original, budget: float) -> Iterator[Finding]:
+def nowhere(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A device that no node may use, a node that no device fences."""
-    cib = original.cib
-    if not fences(cib) or lets_nobody(original):
+    cib = config.cib
+    if not fences(cib) or lets_nobody(config):
         return
     fenced = {short_name(host) for device in cib.devices for host in hosts(device)}
-    is_whole = {short_name(name) for name in original.members} <= fenced
-    exchanged = _exchanged(original, budget)
+    is_whole = {short_name(name) for name in config.members} <= fenced
+    exchanged = _exchanged(config, budget)
     for device in cib.devices:
         if exchanged & {place for _, place in device.parameters.values()}:
             continue
         bans = [one for one in cib.constraints("rsc_location") if device.id in cib.located(one)]
-        own, where = hosts(device), allowed(original, {device.id})
+        own, where = hosts(device), allowed(config, {device.id})
         if not bans or len(where) > 1 or (where and where[0] not in own):
             continue
         if where and (not is_whole or (len(own) > 1 and device.type in BMCS)):
@@ -173,17 +173,17 @@ def nowhere(original: Original, budget: float) -> Iterator[Finding]:
         else:
             what = (f"is banned from every node, so that nobody can use it: {', '.join(own) or 'what it fences'} can't "
                     "be fenced")
-        yield at(*places, text=f"{device.id} {what}", node=single(original, where or own))
+        yield at(*places, text=f"{device.id} {what}", node=single(config, where or own))
 
 
 @cib_rule("fencing-late", "Pacemaker Explained, Fencing: pcmk_delay_base, pcmk_delay_max, priority-fencing-delay",
           BY_HANG)
-def late(original: Original, _budget: float) -> Iterator[Finding]:
+def late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A head start of minutes, where some seconds decide who survives."""
-    cib = original.cib
+    cib = config.cib
     told = [(word, *device.parameters[word]) for device in cib.devices
             for word in ("pcmk_delay_base", "pcmk_delay_max", "delay") if word in device.parameters]
-    if (first := original.option("priority-fencing-delay")) is not None:
+    if (first := config.option("priority-fencing-delay")) is not None:
         told.append(("priority-fencing-delay", first.value, first.place))
     for word, value, place in told if fences(cib) else ():
         waits_ = max((seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0)
@@ -193,9 +193,9 @@ def late(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("nobody-fences", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", BY_HANG)
-def nobody(original: Original, _budget: float) -> Iterator[Finding]:
+def nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A member that is in no device's list, and a list that names nobody."""
-    cib = original.cib
+    cib = config.cib
     if not fences(cib) or not cib.devices:
         return
     told = {device.id: hosts(device) for device in cib.devices}
@@ -203,18 +203,18 @@ def nobody(original: Original, _budget: float) -> Iterator[Finding]:
     def known_as(name: str) -> str:
         # Pacemaker compares whole names, in any case of letters; where the CIB has no nodes nobody knows them so well
         return name.lower() if cib.nodes else short_name(name)
-    names_ = {known_as(name) for name in (*original.members, *original.known_nodes)}
+    names_ = {known_as(name) for name in (*config.members, *config.known_nodes)}
     strange = {host for names in told.values() for host in names if known_as(host) not in names_}
     if all(told.values()) and not strange:
         known = {known_as(host) for names in told.values() for host in names}
         # a guest is fenced by stopping its machine, a remote node as any other
         remotes = [one.id for one in cib.resources if one.is_remote]
-        missing = [name for name in (*original.members, *remotes) if known_as(name) not in known]
+        missing = [name for name in (*config.members, *remotes) if known_as(name) not in known]
         if missing:
             lists = [cib.devices[0].parameters[word][1] for word in ("pcmk_host_list", "pcmk_host_map")
                      if word in cib.devices[0].parameters] if len(cib.devices) == 1 else []
             yield at(*(one.place for one in cib.devices), *lists, text=f"no device fences {' and '.join(missing)}",
-                     node=single(original, missing[:1]))
+                     node=single(config, missing[:1]))
     for device in cib.devices:
         if not told[device.id] and device.value("pcmk_host_check") == "static-list":
             yield at(device.parameters["pcmk_host_check"][1], text=f"{device.id}: pcmk_host_check is static-list, and "
@@ -228,18 +228,18 @@ def nobody(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("stonith-timeout", "Pacemaker Explained, Fencing: stonith-timeout; the agent's power_wait", BY_HANG)
-def too_short(original: Original, _budget: float) -> Iterator[Finding]:
+def too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The fencing is given up before the agent can be done."""
-    cib = original.cib
+    cib = config.cib
     if not fences(cib):
         return
-    told = original.option("stonith-timeout")
+    told = config.option("stonith-timeout")
     given = (seconds(told.value) if told else None) or 60.0
     found: dict[str, tuple[list[str], list[str]]] = {}
     for device in cib.devices:
         own = next((name for name in ("pcmk_reboot_timeout", "pcmk_off_timeout") if name in device.parameters), None)
         time = (seconds(device.value(own)) or given) if own else given
-        needs, sum_ = fencing_seconds(original, device)
+        needs, sum_ = fencing_seconds(config, device)
         if time < needs:
             place = device.parameters[own][1] if own else told.place if told else device.place
             beside = [device.parameters[name][1] for name in ("power_wait",) if name in device.parameters]
@@ -260,6 +260,6 @@ def too_short(original: Original, _budget: float) -> Iterator[Finding]:
         yield at(place, *places, text="; ".join(texts))
 
 
-def _property(original: Original, name: str) -> str:
-    told = original.option(name)
+def _property(config: SourceConfig, name: str) -> str:
+    told = config.option(name)
     return told.value if told else ""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import Finding, at, rule
-from fenceline.config.adopt.handed import Handed, lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import Diagnostic, at, rule
+from fenceline.config.adopt.handed import InputFile, lines
+from fenceline.config.adopt.original import SourceConfig
 
 _DROPS = re.compile(r":INPUT DROP\b|-P INPUT DROP\b|-A INPUT -j (DROP|REJECT)\b|.*hook input .*policy drop",
                     re.IGNORECASE)
@@ -17,7 +17,7 @@ _PORTS = re.compile(r"dports?\s+(?:\{([^}]*)\}|([\w:,-]+))", re.IGNORECASE)
 _PROTOCOL = re.compile(r"(?:-p|--protocol|ip protocol|meta l4proto)\s+\{?\s*(\w+)|\b(tcp|udp)\s+dport", re.IGNORECASE)
 
 
-def _lets_in(file: Handed, protocol: str, port: int) -> bool:
+def _lets_in(file: InputFile, protocol: str, port: int) -> bool:
     """Whether some line accepts what comes to ``port`` (0: the protocol has none), from whomever."""
     for _, _, line in lines([file]):
         text = line.partition("#")[0]
@@ -36,27 +36,27 @@ def _lets_in(file: Handed, protocol: str, port: int) -> bool:
     return False
 
 
-def _needed(original: Original) -> Iterator[tuple[str, str, int]]:
+def _needed(config: SourceConfig) -> Iterator[tuple[str, str, int]]:
     """(what for, protocol, port) of all by which the nodes hear each other."""
-    if original.corosync is not None:
-        told = original.corosync.last("totem", "interface", "mcastport")
+    if config.corosync is not None:
+        told = config.corosync.last("totem", "interface", "mcastport")
         yield "Corosync", "udp", int(told.value) if told and told.value.isdigit() else 5405
-    for one in original.ha_cf:
+    for one in config.ha_cf:
         ports = ["".join(words[:1]) for _, words in one.all("udpport")]
         yield "Heartbeat", "udp", next((int(port) for port in ports if port.isdigit()), 694)
-    if original.keepalived:
+    if config.keepalived:
         yield "VRRP", "vrrp", 0
-    for file in original.drbd:
+    for file in config.drbd:
         for match in re.finditer(r"^[^#\n]*\baddress\s[^;#\n]*:(\d+)\s*;", file.source.text, re.MULTILINE):
             yield "DRBD", "tcp", int(match[1])
 
 
 @rule("filtered-out", "corosync.conf(5), mcastport; drbd.conf(5), address; iptables(8), nft(8)", "the nodes start")
-def filtered(original: Original, _budget: float) -> Iterator[Finding]:
+def filtered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A packet filter that keeps the nodes from each other."""
-    for file in original.own:
+    for file in config.own:
         drops = [source.at(number) for source, number, line in lines([file]) if _DROPS.match(line.strip())]
-        for what, protocol, port in dict.fromkeys(_needed(original)) if drops else ():
+        for what, protocol, port in dict.fromkeys(_needed(config)) if drops else ():
             names = ("vrrp", "112") if protocol == "vrrp" else (protocol,)
             if not any(_lets_in(file, name, port) for name in names):
                 yield at(drops[0], text=f"{what} is not let in ({protocol}{f' {port}' if port else ''}): the nodes do "

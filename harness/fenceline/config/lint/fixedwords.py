@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.original import File, Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.lint.haproxy import sections
 
@@ -106,17 +106,17 @@ def _slips(file: File, block: Directive, known: frozenset[str], within: frozense
 
 
 @rule("keepalived-word-unknown", "keepalived.conf(5)", BY_LOSS)
-def of_directors(original: Original, _budget: float) -> Iterator[Finding]:
+def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What keepalived reports when it starts, and ignores."""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for place, word, meant in _slips(one, one.root, _WORDS["keepalived"], _WORDS["blocks"]):
             yield at(place, text=f"there is no {word}, but {meant}: keepalived ignores it")
 
 
 @rule("drbd-word-unknown", "drbd.conf(5)", BY_LOSS)
-def of_mirrors(original: Original, _budget: float) -> Iterator[Finding]:
+def of_mirrors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What drbdadm does not read, and nothing beside it."""
-    for one in original.drbd:
+    for one in config.drbd:
         for place, word, meant in _slips(one, one.root, _WORDS["drbd"], None):
             yield at(place, text=f"there is no {word}, but {meant}: drbdadm refuses the file")
         for told in _unended(one.root):
@@ -132,9 +132,9 @@ def _unended(block: Directive) -> Iterator[Directive]:
 
 
 @rule("heartbeat-word-unknown", "ha.cf(5); heartbeat's source, config.c: Illegal directive", BY_LOSS)
-def of_heartbeat(original: Original, _budget: float) -> Iterator[Finding]:
+def of_heartbeat(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One such word, and heartbeat does not start."""
-    for one in original.ha_cf:
+    for one in config.ha_cf:
         for line, words in one.lines:
             if meant := nearly(words[0].lower(), _WORDS["heartbeat"]):
                 yield at(one.at(line), text=f"there is no {words[0]}, but {meant}: heartbeat does not start")
@@ -145,9 +145,9 @@ def of_heartbeat(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-word-unknown", "HAProxy, Configuration Manual: keywords", BY_LOSS)
-def of_proxies(original: Original, _budget: float) -> Iterator[Finding]:
+def of_proxies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What HAProxy does not start with: it runs on with what it read before, until it is started anew."""
-    for one in (one for file in sections(original) for one in file
+    for one in (one for file in sections(config) for one in file
                 if one.kind in ("global", "defaults", "frontend", "backend", "listen")):
         for number, words in one.lines:
             name = words[1] if words[0] == "no" and len(words) > 1 else words[0]
@@ -156,9 +156,9 @@ def of_proxies(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", BY_LOSS)
-def of_cman(original: Original, _budget: float) -> Iterator[Finding]:
+def of_cman(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What the schema does not know: cman does not start, or the default holds."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root is not None else ():
         for word in one.attributes if one.tag in _CMAN else ():
             if (meant := nearly(word, _CMAN[one.tag])) and meant not in one.attributes:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES
-from fenceline.config.adopt.finding import BY_TAKEOVER, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 
 _WHY = {"ordered": "its members start at once, what needs a disk before that is mounted",
@@ -14,9 +14,9 @@ _WHY = {"ordered": "its members start at once, what needs a disk before that is 
 
 
 @cib_rule("group-loose", "Pacemaker Explained, groups: ordered, collocated", BY_TAKEOVER)
-def loose(original: Original, _budget: float) -> Iterator[Finding]:
+def loose(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group whose members are not together, or in no order."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.root.walk():
         members = cib.units.get(one.get("id"), ()) if one.tag == "group" else ()
         meta = cib.meta_of(one) if len(members) > 1 else {}
@@ -28,9 +28,9 @@ def loose(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("against-its-group", "Pacemaker Explained, groups: together, and in their order", BY_TAKEOVER)
-def against(original: Original, _budget: float) -> Iterator[Finding]:
+def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Members of one group that may not meet, or wait for one that comes later."""
-    cib = original.cib
+    cib = config.cib
     for told in cib.constraints("rsc_colocation", "rsc_order"):
         is_order = told.tag == "rsc_order"
         one, other = (told.get(word) for word in (("then", "first") if is_order else ("rsc", "with-rsc")))

@@ -6,32 +6,32 @@ import re
 from collections.abc import Iterable, Iterator
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.paths import is_under
 
 #: Folders of one machine, which nobody copies.
 _OWN = re.compile(r"/(root|home|tmp|var/tmp|run)/")
 
 
-def _guests(original: Original) -> Iterator[tuple[str, str, str]]:
+def _guests(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """(name, the file that says what it is, place)."""
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         told = one.parameters.get("config") or one.parameters.get("xmfile")
         if one.type in ("VirtualDomain", "Xen") and told:
             yield one.id, *told
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         yield from ((one.get("name"), one.get("xmlfile"), source.at(one.line)) for one in root.walk()
                     if one.tag == "vm" and one.get("xmlfile"))
 
 
-def _shared(original: Original) -> set[str]:
+def _shared(config: SourceConfig) -> set[str]:
     """The folders that all nodes mount."""
-    found = {one.value("directory") for one in (original.cib.resources if original.cib else ())
+    found = {one.value("directory") for one in (config.cib.resources if config.cib else ())
              if one.type == "Filesystem" and (one.cloned is not None or one.value("fstype").startswith("nfs"))}
-    if original.cluster_conf is not None:
-        found |= {one.get("mountpoint") for one in original.cluster_conf[1].walk() if one.tag in ("clusterfs", "netfs")}
+    if config.cluster_conf is not None:
+        found |= {one.get("mountpoint") for one in config.cluster_conf[1].walk() if one.tag in ("clusterfs", "netfs")}
     return found - {"", "/"}
 
 
@@ -41,9 +41,9 @@ def _is_in(path: str, folders: Iterable[str]) -> bool:
 
 
 @rule("guest-of-one-node", "ocf_heartbeat_VirtualDomain(7), config: readable on all nodes", BY_LOSS)
-def of_one_node(original: Original, _budget: float) -> Iterator[Finding]:
+def of_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A machine that only the node knows on which it was made."""
-    guests, shared = list(_guests(original)), _shared(original)
+    guests, shared = list(_guests(config)), _shared(config)
     others = [path for _, path, _ in guests if _is_in(path, shared)]
     for name, path, place in guests:
         if _OWN.match(path) or (others and not _is_in(path, shared)):
@@ -53,10 +53,10 @@ def of_one_node(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("guest-disk-of-one-node", "libvirt, Domain XML format: disk, source", BY_LOSS)
-def disk_of_one_node(original: Original, _budget: float) -> Iterator[Finding]:
+def disk_of_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A machine that all nodes know, and whose disk is on one of them."""
-    known, shared = {PurePosixPath(path).name for _, path, _ in _guests(original)}, _shared(original)
-    for file in original.own if shared else ():
+    known, shared = {PurePosixPath(path).name for _, path, _ in _guests(config)}, _shared(config)
+    for file in config.own if shared else ():
         for match in re.finditer(r"<source\s+file=[\"'](/[^\"']+)", file.source.text):
             if file.base in known and not _is_in(match[1], shared):
                 yield at(file.source.at(file.source.line_of(match.start())),
@@ -65,10 +65,10 @@ def disk_of_one_node(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("guest-twice", "ocf_heartbeat_VirtualDomain(7), config; cluster.conf(5), vm: xmlfile", BY_LOSS)
-def twice(original: Original, _budget: float) -> Iterator[Finding]:
+def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources that are one machine."""
     seen: dict[str, tuple[str, str]] = {}
-    for name, path, place in _guests(original):
+    for name, path, place in _guests(config):
         first, there = seen.setdefault(path, (name, place))
         if there != place:
             yield at(place, there, text=f"{name} and {first} are both {path}: one machine runs on two nodes, and "
@@ -76,12 +76,12 @@ def twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("guest-called-otherwise", "cluster.conf(5), vm: name, path; libvirt, Domain XML format: name", BY_LOSS)
-def otherwise(original: Original, _budget: float) -> Iterator[Finding]:
+def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A machine that rgmanager looks for by a name which it has not, and one that libvirt does not let migrate."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in (one for one in root.walk() if one.tag == "vm") if root is not None else ():
         name = one.get("name")
-        for file in (file for file in original.own if file.base in (f"{name}.xml", name)):
+        for file in (file for file in config.own if file.base in (f"{name}.xml", name)):
             text, at_ = file.source.text, file.source
             told = re.search(r"^\s*<name>([^<]+)</name>", text, re.MULTILINE)
             if told and told[1] != name:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_REPLICATION, Finding, at, cib_rule
+from fenceline.config.adopt.finding import BY_REPLICATION, Diagnostic, at, cib_rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
 from fenceline.config.convert.cibvalues import is_true
 
@@ -17,11 +17,11 @@ _HOOK = re.compile(r"(sap|sus)hanasr|srmultitarget", re.IGNORECASE)
 
 
 @cib_rule("hana-without-hook", _TOLD, BY_REPLICATION)
-def without_hook(original: Original, _budget: float) -> Iterator[Finding]:
+def without_hook(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that does not tell the cluster that its replication broke."""
-    if not any(one.type in ("SAPHana", "SAPHanaController") for one in original.cib.resources):
+    if not any(one.type in ("SAPHana", "SAPHanaController") for one in config.cib.resources):
         return
-    for file in original.own:
+    for file in config.own:
         told = read_ini(file)
         if "global.ini" not in (file.on_node or file.name) and "system_replication" not in told.heads:
             continue
@@ -34,10 +34,10 @@ def without_hook(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("hana-hook-not-allowed", _TOLD, BY_REPLICATION)
-def not_allowed(original: Original, _budget: float) -> Iterator[Finding]:
+def not_allowed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A hook that may set the attribute of another system only."""
-    systems = {one.value("SID").lower() for one in original.cib.resources if one.type.startswith("SAPHana")} - {""}
-    for source, number, line in lines(original.own if systems else ()):
+    systems = {one.value("SID").lower() for one in config.cib.resources if one.type.startswith("SAPHana")} - {""}
+    for source, number, line in lines(config.own if systems else ()):
         match = re.match(r"\s*(?!#)(?:(\w{3})adm\s)?.*crm_attribute.*\bhana_(\w{3})_", line)
         strange = [one for one in match.groups() if one and one.lower() not in systems] if match else []
         if strange:
@@ -47,9 +47,9 @@ def not_allowed(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("hana-stops-with-topology", "SAPHanaSR(7), SAPHanaTopology: the order is Optional, or symmetrical=false",
           "no scenario: SAP's agents are not there")
-def stops_along(original: Original, _budget: float) -> Iterator[Finding]:
+def stops_along(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that is stopped when the agent that only looks at its landscape fails."""
-    cib = original.cib
+    cib = config.cib
 
     def runs(unit: str, *types: str) -> bool:
         return any(one.type in types for one in cib.units.get(unit, ()))

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.finding import BY_DEATH, BY_KILL, BY_LOSS, Finding, at, rule
+from fenceline.config.adopt.finding import BY_DEATH, BY_KILL, BY_LOSS, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.convert.source import Source
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
@@ -22,20 +22,20 @@ _SECTIONS = frozenset({"global", "defaults", "frontend", "backend", "listen", "p
 
 
 @rule("proxy-not-ready", "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind", BY_LOSS)
-def not_ready(original: Original, _budget: float) -> Iterator[Finding]:
+def not_ready(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that runs on both nodes, and can't start where the address is not. Only who sees the nodes' sysctl
     knows."""
-    there = floating_anywhere(original)
+    there = floating_anywhere(config)
     def moves(server: str) -> bool:
-        started = [word for one in original.haresources for _, words in one.lines for word in words[1:]]
-        return any(re.search(server, word) for word in started) or (original.cib is not None and any(
-            re.search(server, one.type) and one.cloned is None for one in original.cib.resources))
-    told = [(source.at(number), match[1]) for source, number, line in lines(original.own)
+        started = [word for one in config.haresources for _, words in one.lines for word in words[1:]]
+        return any(re.search(server, word) for word in started) or (config.cib is not None and any(
+            re.search(server, one.type) and one.cloned is None for one in config.cib.resources))
+    told = [(source.at(number), match[1]) for source, number, line in lines(config.own)
             if (match := re.match(r"\s*net\.ipv4\.ip_nonlocal_bind\s*=\s*(\d)", line))]
     if any(value != "0" for _, value in told) or (not told and any(
-            "ip_nonlocal_bind" in one.source.text for one in original.files)):
+            "ip_nonlocal_bind" in one.source.text for one in config.files)):
         return
-    for one in original.own:
+    for one in config.own:
         binds = [(one.source.at(number), match[2]) for number, line in enumerate(one.source.text.splitlines(), 1) if (
             match := re.match(r"\s*(bind|listen)\s+\[?([\da-fA-F.:]+?)\]?:\d", line.partition("#")[0], re.I))
             and match[2] in there and not re.search(r"\btransparent\b", line)
@@ -73,9 +73,9 @@ class Section:
         return next((words[1] for _, words in reversed(self.inherits("mode")) if len(words) > 1), "tcp")
 
 
-def sections(original: Original) -> Iterator[list[Section]]:
+def sections(config: SourceConfig) -> Iterator[list[Section]]:
     """The sections of each haproxy.cfg; a service's own file may be another daemon's."""
-    for one in original.own:
+    for one in config.own:
         if not re.search(r"^(backend|listen)\s", one.source.text, re.MULTILINE):
             continue
         found: list[tuple[tuple[str, ...], list[tuple[int, tuple[str, ...]]]]] = []
@@ -93,14 +93,14 @@ def sections(original: Original) -> Iterator[list[Section]]:
         yield made
 
 
-def _every(original: Original) -> Iterator[Section]:
-    return (one for file in sections(original) for one in file)
+def _every(config: SourceConfig) -> Iterator[Section]:
+    return (one for file in sections(config) for one in file)
 
 
 @rule("proxy-without-check", "HAProxy, Configuration Manual: server, check", BY_DEATH)
-def unchecked(original: Original, _budget: float) -> Iterator[Finding]:
+def unchecked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of several servers one that nobody looks at."""
-    for one in _every(original):
+    for one in _every(config):
         if any("check" in words for _, words in one.inherits("default-server")):
             continue
         servers = one.all("server")
@@ -111,9 +111,9 @@ def unchecked(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-server-twice", "HAProxy, Configuration Manual: server, cookie", BY_DEATH)
-def server_twice(original: Original, _budget: float) -> Iterator[Finding]:
+def server_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two servers of a backend that are one: it is lost as a whole."""
-    for one in _every(original):
+    for one in _every(config):
         seen: dict[tuple[str, str], str] = {}
         for place, words in one.all("server"):
             cookie = words[words.index("cookie") + 1:][:1] if "cookie" in words else ()
@@ -125,10 +125,10 @@ def server_twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-refuses", "HAProxy, Configuration Manual: use_backend, server, peers", BY_LOSS)
-def refused(original: Original, _budget: float) -> Iterator[Finding]:
+def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What HAProxy does not start with: it runs on with what it read before, until it is started anew."""
-    every = list(_every(original))  # one folder may have the parts of one configuration
-    for file in sections(original):
+    every = list(_every(config))  # one folder may have the parts of one configuration
+    for file in sections(config):
         known = {kind: {one.name for one in every if one.kind in kinds} for kind, kinds in (
             ("backend", ("backend", "listen")), ("peers", ("peers",)), ("resolvers", ("resolvers",)))}
         for one in file:
@@ -174,9 +174,9 @@ def _asked(words: tuple[str, ...]) -> list[str]:
 
 
 @rule("proxy-modes", "HAProxy, Configuration Manual: mode, bind, timeout, http-check expect", BY_KILL)
-def modes(original: Original, _budget: float) -> Iterator[Finding]:
+def modes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Frontends that share a port, a backend that speaks otherwise, times that are in milliseconds."""
-    for file in sections(original):
+    for file in sections(config):
         told = {one.name: one for one in file if one.kind in ("backend", "listen")}
         binds: dict[str, str] = {}
         for one in file:
@@ -202,10 +202,10 @@ def modes(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-peer-unknown", "HAProxy, Configuration Manual: peers; -L: a peer is called as its host", BY_LOSS)
-def peers(original: Original, _budget: float) -> Iterator[Finding]:
+def peers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that does not find itself among those who share their tables."""
-    members = {short_name(name) for name in original.members}
-    for one in (one for one in _every(original) if one.kind == "peers"):
+    members = {short_name(name) for name in config.members}
+    for one in (one for one in _every(config) if one.kind == "peers"):
         told = {short_name(words[1]): place for word in ("peer", "server") for place, words in one.all(word)
                 if len(words) > 1}
         strange, missing = told.keys() - members, members - told.keys()
@@ -216,11 +216,11 @@ def peers(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-asks-itself", "HAProxy, Configuration Manual: bind, server", BY_LOSS)
-def itself(original: Original, _budget: float) -> Iterator[Finding]:
+def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that is the proxy's own address, and one that only its own node may ask."""
-    there, own = floating_anywhere(original), own_addresses(original)
-    members = {short_name(name) for name in original.members}
-    for file in sections(original):
+    there, own = floating_anywhere(config), own_addresses(config)
+    members = {short_name(name) for name in config.members}
+    for file in sections(config):
         binds = {(one.name, address): place for one in file for place, words in one.all("bind")
                  for address in words[1].split(",")}
         ports = {address.rpartition(":")[2] for _, address in binds}
@@ -246,15 +246,15 @@ def itself(original: Original, _budget: float) -> Iterator[Finding]:
         shut = {place: address for place, address in for_clients if re.match(r"127\.|localhost:|\[?::1\]?:", address)}
         if shut and there and all(place in shut for place, _ in for_clients) and not any(
                 address in one.source.text for address in shut.values()
-                for one in original.own if one.source is not file[0].source):
+                for one in config.own if one.source is not file[0].source):
             yield at(*shut, text=f"HAProxy listens on {' '.join(shut.values())} alone: nobody reaches it at "
                                  f"{', '.join(sorted(there))}")
 
 
 @rule("proxy-speaks-otherwise", "HAProxy, Configuration Manual: mode, server, ssl", BY_LOSS)
-def otherwise(original: Original, _budget: float) -> Iterator[Finding]:
+def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HTTP with a database, or without TLS at a port for it."""
-    for one in _every(original):
+    for one in _every(config):
         usual = {word for _, words in one.inherits("default-server") for word in words}
         for place, words in one.all("server") if one.mode == "http" else ():
             port = "".join(words[2:3]).rpartition(":")[2]
@@ -266,9 +266,9 @@ def otherwise(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-left-disabled", "HAProxy, Configuration Manual: server, disabled", BY_DEATH)
-def disabled(original: Original, _budget: float) -> Iterator[Finding]:
+def disabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Servers that were taken out, and left so."""
-    for one in _every(original):
+    for one in _every(config):
         servers = one.all("server")
         out = [(place, words) for place, words in servers if "disabled" in words or (
             "weight" in words[:-1] and words[words.index("weight") + 1] == "0")]
@@ -280,9 +280,9 @@ def disabled(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-slow-check", "HAProxy, Configuration Manual: server, inter, fall", BY_DEATH)
-def slow(original: Original, budget: float) -> Iterator[Finding]:
+def slow(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A dead server that gets clients for longer than the service may be away."""
-    for one in _every(original):
+    for one in _every(config):
         for place, words in (*one.all("default-server"), *one.all("server")):
             told = {word: words[words.index(word) + 1] for word in ("inter", "fall") if word in words[:-1]}
             wait = _seconds(told.get("inter", "")) * (int(fall) if (fall := told.get("fall", "3")).isdigit() else 3)
@@ -298,10 +298,10 @@ def _seconds(text: str) -> float:
 
 @rule("proxy-several-writers", "MariaDB, Galera Cluster, known limitations: conflicting writes are rolled back",
       BY_DEATH)
-def writers(original: Original, _budget: float) -> Iterator[Finding]:
+def writers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Writes to all nodes of a database at once: two that meet are refused, and a replica has what others don't."""
-    is_galera = any(re.search(r"wsrep|galera", one.source.text, re.IGNORECASE) for one in original.files)
-    for one in _every(original):
+    is_galera = any(re.search(r"wsrep|galera", one.source.text, re.IGNORECASE) for one in config.files)
+    for one in _every(config):
         active = [(place, words) for place, words in one.all("server")
                   if not {"backup", "disabled"} & set(words) and re.search(r":(3306|5432)$", "".join(words[2:3]))]
         is_writer = re.search(r"writ|master|primary|(^|[-_])rw($|[-_])", one.name, re.IGNORECASE)
@@ -319,9 +319,9 @@ def writers(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-check-of-a-port", "HAProxy, Configuration Manual: option httpchk; clustercheck", BY_DEATH)
-def of_a_port(original: Original, _budget: float) -> Iterator[Finding]:
+def of_a_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that answers 503 of a node which is not synced, and nobody reads the answer."""
-    for one in _every(original):
+    for one in _every(config):
         told = [(place, words) for place, words in (*one.all("default-server"), *one.all("server"))
                 if "9200" in words and words[words.index("9200") - 1] == "port"]
         if told and not one.inherits("option", "httpchk") and not one.all("http-check"):

@@ -10,9 +10,9 @@ from itertools import permutations
 from pathlib import PurePosixPath
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_NOTHING, BY_RETURN, FINDINGS, Finding, at, rule
-from fenceline.config.adopt.handed import Handed
-from fenceline.config.adopt.original import File, Original
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_NOTHING, BY_RETURN, FINDINGS, Diagnostic, at, rule
+from fenceline.config.adopt.handed import InputFile
+from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.convert.keepalivedtext import INCLUDES
@@ -46,11 +46,11 @@ class Instance(VrrpInstance):
             for word in member.words)), None)
 
 
-def instances(original: Original) -> dict[str, list[Instance]]:
+def instances(config: SourceConfig) -> dict[str, list[Instance]]:
     """{name: the instance of each director}. A name is a file's own: another one of the same virtual_router_id is the
     same instance."""
     found: dict[str, list[Instance]] = {}
-    for one in original.keepalived:
+    for one in config.keepalived:
         mine = [Instance(one.root, block, one) for block in one.root.all("vrrp_instance")
                 if block.body is not None and len(block.words) > 1]
         names = {each.block.words[1] for each in mine}
@@ -62,17 +62,17 @@ def instances(original: Original) -> dict[str, list[Instance]]:
     return found
 
 
-def defined(original: Original, home: File, tag: str, name: str) -> tuple[File, Directive] | None:
+def defined(config: SourceConfig, home: File, tag: str, name: str) -> tuple[File, Directive] | None:
     """The ``tag`` called ``name``: the director's own, or that of a file that it includes."""
-    found = [(one, block) for one in original.keepalived for block in one.root.all(tag) if block.words[1:2] == (name,)
+    found = [(one, block) for one in config.keepalived for block in one.root.all(tag) if block.words[1:2] == (name,)
              and (one is home or not any(True for _ in one.root.all("vrrp_instance")))]
     return next((pair for pair in found if pair[0] is home), found[0] if found else None)
 
 
-def script_of(original: Original, command: str) -> Handed | None:
+def script_of(config: SourceConfig, command: str) -> InputFile | None:
     """The script that ``command`` runs, if it was handed over."""
     paths = [word.strip("\"'") for word in command.split() if "/" in word]
-    return next((file for path in paths[:1] for file in original.own if file.base == PurePosixPath(path).name), None)
+    return next((file for path in paths[:1] for file in config.own if file.base == PurePosixPath(path).name), None)
 
 
 def _ignores_weights(group: Directive | None) -> bool:
@@ -80,17 +80,17 @@ def _ignores_weights(group: Directive | None) -> bool:
     return group is not None and not any(group.all("sync_group_tracking_weight", "global_tracking"))
 
 
-def _weighed(original: Original, one: Instance) -> Iterator[tuple[str, int, str]]:
+def _weighed(config: SourceConfig, one: Instance) -> Iterator[tuple[str, int, str]]:
     """(what is tracked, its weight, the line that says it) of each check of ``one`` that changes its priority, and does
     no more: where it ends keepalived itself, the addresses move whatever its weight."""
     for word, tag in _TRACKS.items():
         for tracked in one.block.inside(word):
             own = tracked.words[tracked.words.index("weight") + 1:][:1] if "weight" in tracked.words else ()
-            there = defined(original, one.file, tag, tracked.name) if tag else None
+            there = defined(config, one.file, tag, tracked.name) if tag else None
             said = there[1].last("weight") if there else None
             text = own[0] if own else said.value if said is not None else "0"
             command = there[1].last("script") if there else None
-            script = script_of(original, command.value) if command else None
+            script = script_of(config, command.value) if command else None
             if _ENDS.search(script.source.text if script else command.value if command else ""):
                 continue
             # a file's own number is what counts: nobody knows it; an interface has no weight in a sync group, and is a
@@ -101,12 +101,12 @@ def _weighed(original: Original, one: Instance) -> Iterator[tuple[str, int, str]
                     one.file.at(tracked)
 
 
-def proxy_weight(original: Original) -> int:
+def proxy_weight(config: SourceConfig) -> int:
     """What the check of HAProxy adds to the priority of the best director; 0 where who fails is out."""
-    for told in instances(original).values():
+    for told in instances(config).values():
         best = max(told, key=lambda one: one.priority)
-        for name, number, _ in _weighed(original, best):
-            script = defined(original, best.file, "vrrp_script", name)
+        for name, number, _ in _weighed(config, best):
+            script = defined(config, best.file, "vrrp_script", name)
             command = script[1].last("script") if script else None
             if command is not None and is_web(name, command.value):
                 return -1 if _ignores_weights(best.synced) else number  # too little to matter
@@ -114,10 +114,10 @@ def proxy_weight(original: Original) -> int:
 
 
 @rule("master-nopreempt", "keepalived.conf(5), nopreempt: the initial state must be BACKUP", BY_RETURN)
-def master_nopreempt(original: Original, _budget: float) -> Iterator[Finding]:
+def master_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """nopreempt is cleared where the initial state is MASTER."""
     places, names = [], []
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         for one in told:
             if one.is_master and one.block.last("nopreempt") is not None:
                 places.append(one.at("nopreempt"))
@@ -128,9 +128,9 @@ def master_nopreempt(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("two-masters", "keepalived.conf(5), state, priority", BY_RETURN)
-def same_priority(original: Original, _budget: float) -> Iterator[Finding]:
+def same_priority(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Both directors want the same with the same right."""
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         ranks = [one.priority for one in told]
         if len(set(ranks)) < len(ranks) and sum(one.is_master for one in told) > 1:
             yield at(*(one.at("priority") for one in told),
@@ -161,10 +161,10 @@ def _other_way_round(told: list[Instance]) -> tuple[Instance, Instance] | None:
 
 
 @rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", BY_RETURN)
-def torn(original: Original, _budget: float) -> Iterator[Finding]:
+def torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is to move together is so for one director only, or would rather be apart."""
     groups: dict[int, dict[frozenset[str], tuple[str, list[Instance]]]] = {}
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         for one in told:
             mine = groups.setdefault(id(one.file), {})
             if (group := one.synced) is not None:
@@ -174,7 +174,7 @@ def torn(original: Original, _budget: float) -> Iterator[Finding]:
     # a group of one moves nothing along
     first, *others = [{names: told for names, told in mine.items() if len(names) > 1}
                       for mine in groups.values()] or [{}]
-    is_told = next(FINDINGS["sync-group-alone"](original, _budget), None) is not None
+    is_told = next(FINDINGS["sync-group-alone"](config, _budget), None) is not None
     for other in others:
         if first.keys() != other.keys() and not is_told:
             alone = [pair[0] for here, there in ((other, first), (first, other)) for names, pair in here.items()
@@ -182,7 +182,7 @@ def torn(original: Original, _budget: float) -> Iterator[Finding]:
             yield at(*alone, text="the directors do not have the same sync groups: what moves together from one of "
                                   "them does not from the other")
     for names, (_, members) in first.items():
-        told = [each for name, each in instances(original).items() if name in names]
+        told = [each for name, each in instances(config).items() if name in names]
         best = {id(max(each, key=lambda one: one.priority).file) for each in told
                 if len({one.priority for one in each}) > 1}
         if len(best) > 1 and not any(map(_other_way_round, told)):
@@ -192,18 +192,18 @@ def torn(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("weight-cannot-matter", "keepalived.conf(5), vrrp_script: weight; nopreempt; sync_group_tracking_weight", BY_KILL)
-def weight(original: Original, _budget: float) -> Iterator[Finding]:
+def weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that fails, and the addresses stay."""
     found: dict[str, tuple[str, ...]] = {}
     causes: dict[str, list[str]] = {}
-    for told in instances(original).values():
+    for told in instances(config).values():
         ranks = sorted(told, key=lambda one: -one.priority)
-        if len(original.keepalived) == 1:
+        if len(config.keepalived) == 1:
             ranks *= 2  # the other director is taken to be the same
         if len(ranks) < 2:
             continue
         best, other = ranks[:2]
-        for name, number, place in _weighed(original, best):
+        for name, number, place in _weighed(config, best):
             failed, its = (best.priority + number, other.priority) if number < 0 else (
                 best.priority, other.priority + number)
             group = best.synced
@@ -219,14 +219,14 @@ def weight(original: Original, _budget: float) -> Iterator[Finding]:
                        "its priority; without a weight the check would end them"), other.file.at(other.waits)
             else:
                 continue
-            same = [its for each in ranks[1:] for tracked, weighs, its in _weighed(original, each)
+            same = [its for each in ranks[1:] for tracked, weighs, its in _weighed(config, each)
                     if (tracked, weighs) == (name, number)]
             if place not in found:
                 causes.setdefault(why[0], []).append(place)
                 found[place] = f"weight {number} of {name}", why[1], *same
-    for told in instances(original).values():
+    for told in instances(config).values():
         groups = [(one, one.synced) for one in told if one.synced is not None]
-        deaf = [(one, group) for one, group in groups if _ignores_weights(group) and any(_weighed(original, one))]
+        deaf = [(one, group) for one, group in groups if _ignores_weights(group) and any(_weighed(config, one))]
         if deaf and max(told, key=lambda one: one.priority) not in [one for one, _ in deaf]:  # that one is told above
             yield at(*(one.file.at(group) for one, group in deaf), *(one.file.at(group) for one, group in groups),
                      text="sync_group_tracking_weight is not on all directors: where it is missing a check with a "
@@ -239,9 +239,9 @@ def weight(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("directors-differ", "keepalived.conf(5): the same virtual_router_id, advert_int and addresses on all", BY_NOTHING)
-def directors_differ(original: Original, _budget: float) -> Iterator[Finding]:
+def directors_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Directors that don't hear each other, or have different addresses."""
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         first, *others = told
         deaf = [found for other in others for found in _deaf(first, other)]
         for places, text in (*deaf, *(() if deaf else _unheard(told))):
@@ -299,9 +299,9 @@ def _unheard(told: list[Instance]) -> Iterator[tuple[list[str], str]]:
 
 
 @rule("no-router-id", "keepalived.conf(5), virtual_router_id: from 1 to 255", BY_LOSS)
-def no_id(original: Original, _budget: float) -> Iterator[Finding]:
+def no_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance that keepalived leaves away."""
-    for one in (one for told in instances(original).values() for one in told):
+    for one in (one for told in instances(config).values() for one in told):
         number = one.word("virtual_router_id")
         if not number.startswith("$") and not (number.isdigit() and 1 <= int(number) <= 255):
             yield at(one.at("virtual_router_id"),
@@ -310,10 +310,10 @@ def no_id(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("router-id-twice", "keepalived.conf(5), virtual_router_id: unique on an interface", BY_LOSS)
-def same_id(original: Original, _budget: float) -> Iterator[Finding]:
+def same_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two instances of one director that answer to the same number on the same network."""
     seen: dict[tuple[int, str, str, bool], Instance] = {}
-    for told in instances(original).values():
+    for told in instances(config).values():
         for one in told:
             number = one.word("virtual_router_id")
             key = (id(one.file), one.word("interface"), number, one.is_6)
@@ -325,10 +325,10 @@ def same_id(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("strict", "keepalived.conf(5), vrrp_strict, accept", BY_LOSS)
-def strict(original: Original, _budget: float) -> Iterator[Finding]:
+def strict(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The protocol to the letter: whoever does not own the address drops what is sent to it."""
     places, why = [], ""
-    for one in (one for told in instances(original).values() for one in told):
+    for one in (one for told in instances(config).values() for one in told):
         if not one.is_strict:
             continue
         here = next((one.file.at(told) for block in one.file.root.all("global_defs")
@@ -343,14 +343,14 @@ def strict(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("unknown-check", "keepalived.conf(5), track_script", BY_KILL)
-def track_unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def track_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that is tracked and nowhere defined."""
-    handed = {one.source.name for one in original.keepalived if not any(True for _ in one.root.all("vrrp_instance"))}
-    for one in (one for told in instances(original).values() for one in told):
+    handed = {one.source.name for one in config.keepalived if not any(True for _ in one.root.all("vrrp_instance"))}
+    for one in (one for told in instances(config).values() for one in told):
         if not handed and any(True for _ in one.file.root.all(*INCLUDES)):
             continue
         for word in ("track_script", "track_process"):
             for tracked in one.block.inside(word):
-                if defined(original, one.file, _TRACKS[word], tracked.name) is None:
+                if defined(config, one.file, _TRACKS[word], tracked.name) is None:
                     yield at(one.file.at(tracked), text=f"{word} {tracked.name}: there is no such {_TRACKS[word]}: "
                                                         "nothing is checked")

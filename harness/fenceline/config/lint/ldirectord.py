@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 
-from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.handed import Handed
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.handed import InputFile
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere
 
 
@@ -27,14 +27,14 @@ class Virtual:
         return (self.own.get(word) or self.common.get(word) or [("", self.place)])[-1]
 
 
-def _files(original: Original) -> Iterator[Handed]:
-    return (one for one in original.own if re.search(r"^virtual\s*=", one.source.text, re.MULTILINE)
+def _files(config: SourceConfig) -> Iterator[InputFile]:
+    return (one for one in config.own if re.search(r"^virtual\s*=", one.source.text, re.MULTILINE)
             and re.search(r"^\s+real\s*=", one.source.text, re.MULTILINE))
 
 
-def virtuals(original: Original) -> Iterator[Virtual]:
+def virtuals(config: SourceConfig) -> Iterator[Virtual]:
     """All virtual servers of all of its files."""
-    for one in _files(original):
+    for one in _files(config):
         common: dict[str, list[tuple[str, str]]] = {}
         here: Virtual | None = None
         for number, line in enumerate(one.source.text.splitlines(), 1):
@@ -51,16 +51,16 @@ def virtuals(original: Original) -> Iterator[Virtual]:
 
 
 @rule("ldirectord-elsewhere", "ldirectord(8): virtual; haresources: ldirectord::FILE", BY_LOSS)
-def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server at an address that no director ever has; a file that is called otherwise."""
-    there = floating_anywhere(original)
-    for one in virtuals(original):
+    there = floating_anywhere(config)
+    for one in virtuals(config):
         address = re.sub(r":\w+$", "", one.address)
         if re.fullmatch(r"[\d.]+\.[\d.]+", address) and there and address not in there:
             yield at(one.place, text=f"virtual={one.address}: the cluster moves {', '.join(sorted(there))}, and not "
                                      "this address: nobody answers there")
-    names = [one.base for one in _files(original)]
-    for file in original.haresources:
+    names = [one.base for one in _files(config)]
+    for file in config.haresources:
         for line, words in file.lines:
             for word in words:
                 told = word.partition("ldirectord::")[2].rpartition("/")[2]
@@ -70,9 +70,9 @@ def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("ldirectord-servers", "ldirectord(8): real, checktype, quiescent", BY_DEATH)
-def servers(original: Original, _budget: float) -> Iterator[Finding]:
+def servers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Real servers that are one, that are asked on a port which they have not, or that nobody looks at."""
-    for one in virtuals(original):
+    for one in virtuals(config):
         seen: dict[str, str] = {}
         ways: dict[str, str] = {}
         for text, place in one.own.get("real", ()):
@@ -96,7 +96,7 @@ def servers(original: Original, _budget: float) -> Iterator[Finding]:
         if kind in ("off", "on"):
             yield at(place, text=f"virtual={one.address}: checktype={kind}: " + (
                 "no server is ever used" if kind == "off" else "clients are sent to a server that is dead, too"))
-    quiet = [(place, persistent) for one in virtuals(original) for value, place in [one.last("quiescent")]
+    quiet = [(place, persistent) for one in virtuals(config) for value, place in [one.last("quiescent")]
              if value == "yes" and (persistent := one.last("persistent"))[0]]
     if quiet:
         yield at(*(place for place, _ in quiet), *(place for _, (_, place) in quiet),

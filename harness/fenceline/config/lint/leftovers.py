@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from datetime import datetime
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_RETURN, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, BY_RETURN, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.placing import together
 from fenceline.config.convert.cib import until_restart
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
@@ -23,12 +23,12 @@ def _is_over(constraint: Element) -> bool:
 
 
 @rule("left-ban", "crm_resource(8): --ban and --move make a constraint, --clear removes it", BY_LOSS)
-def bans(original: Original, _budget: float) -> Iterator[Finding]:
+def bans(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint of a move that was never cleared."""
-    for one in original.cib.constraints("rsc_location") if original.cib else ():
+    for one in config.cib.constraints("rsc_location") if config.cib else ():
         name = one.get("id")
         if name.startswith("drbd-fence-by-handler-"):
-            yield at(original.cib.at(one), text=f"{name} was left by DRBD's fencing of the peer: the other replica was "
+            yield at(config.cib.at(one), text=f"{name} was left by DRBD's fencing of the peer: the other replica was "
                                                 "outdated, and may not be promoted until it is up to date again")
         if not name.startswith(("cli-ban-", "cli-prefer-", "cli-standby-")):
             continue
@@ -37,30 +37,30 @@ def bans(original: Original, _budget: float) -> Iterator[Finding]:
         text = (f"{where} may never run {one.get('rsc')}" if is_banned or name.startswith("cli-ban-") else
                 f"{one.get('rsc')} always goes back to {where}")
         if _is_over(one):
-            yield at(original.cib.at(one), remark=True,
+            yield at(config.cib.at(one), remark=True,
                      text=f"{name} was left by a move or a ban whose time is over: it does nothing any more")
         else:
-            yield at(original.cib.at(one), text=f"{name} was left by a move or a ban that was never cleared: {text}")
+            yield at(config.cib.at(one), text=f"{name} was left by a move or a ban that was never cleared: {text}")
 
 
 @rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", BY_LOSS)
-def standby(original: Original, _budget: float) -> Iterator[Finding]:
+def standby(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that runs nothing, or is not looked after."""
-    for name, node in original.cib.nodes.items() if original.cib else ():
-        told = original.cib.settings(node, "instance_attributes")
+    for name, node in config.cib.nodes.items() if config.cib else ():
+        told = config.cib.settings(node, "instance_attributes")
         for word, means in (("standby", "runs nothing"), ("maintenance", "is not looked after")):
             if is_true(told, word, False):
                 yield at(told[word][1], text=f"{name} is in {word}: it {means}")
-    source = original.cib.source if original.cib else None
+    source = config.cib.source if config.cib else None
     for name, word, _, line in until_restart(parse_xml(source)) if source and source.text.lstrip()[:1] == "<" else ():
         yield at(source.at(line), text=f"{name} is in {word} until it restarts: nothing is taken over there")
 
 
 @rule("never-stays", "Pacemaker Explained, meta attributes: resource-stickiness", BY_RETURN)
-def never_stays(original: Original, _budget: float) -> Iterator[Finding]:
+def never_stays(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that would rather be anywhere else."""
     places: dict[str, list[str]] = {}
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         value, place = one.meta.get("resource-stickiness", ("", ""))
         if points(value) < 0:
             places.setdefault(place, []).append(one.id)
@@ -70,9 +70,9 @@ def never_stays(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", BY_RETURN)
-def goes_home(original: Original, _budget: float) -> Iterator[Finding]:
+def goes_home(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that is to stay where it is, and prefers a node to everything."""
-    cib = original.cib
+    cib = config.cib
     for told in cib.constraints("rsc_location"):
         mine = [one for name in cib.located(told) for one in cib.units.get(name, ())]
         stays = [one for one in mine if points(one.meta.get("resource-stickiness", ("", ""))[0]) > 0]
@@ -88,32 +88,32 @@ def goes_home(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", BY_RETURN)
-def balanced(original: Original, _budget: float) -> Iterator[Finding]:
+def balanced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several services that nothing keeps where they are: they are dealt out anew when a node returns."""
-    cib = original.cib
+    cib = config.cib
     placed = {name for one in cib.constraints("rsc_location") for name in cib.located(one)}
     kept = {one.unit for one in cib.resources if points(one.meta.get("resource-stickiness", ("0", ""))[0])}
     free = [parts for unit, parts in together(cib).items() if unit not in cib.clones.keys() | cib.tied | kept
             and not placed & {unit, *(one.id for one in parts)}]
-    if len(free) > 1 and len(original.members) > 1:
+    if len(free) > 1 and len(config.members) > 1:
         yield at(*(parts[0].place for parts in free), remark=True,
                  text=f"{' and '.join(parts[0].unit for parts in free)} have no resource-stickiness: Pacemaker deals "
                       "them out evenly: when a lost node returns one of them is moved there, and is away again")
 
 
 @rule("left-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", BY_LOSS)
-def maintenance(original: Original, _budget: float) -> Iterator[Finding]:
+def maintenance(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The whole cluster is left alone."""
     for word, means in (("maintenance-mode", "does nothing"), ("stop-all-resources", "runs nothing")):
-        if original.cib is not None and original.cib.is_on(word, False):
-            yield at(original.option(word).place, text=f"{word} is on: the cluster {means}")
+        if config.cib is not None and config.cib.is_on(word, False):
+            yield at(config.option(word).place, text=f"{word} is on: the cluster {means}")
 
 
 @rule("left-stopped", "Pacemaker Explained, meta attributes: target-role, is-managed", BY_LOSS)
-def stopped(original: Original, _budget: float) -> Iterator[Finding]:
+def stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that was stopped or let go by hand."""
     places: dict[str, list[str]] = {}
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         value, place = one.meta.get("target-role", ("", ""))
         if value.lower() == "stopped":
             places.setdefault(place, []).append(f"{one.id} is stopped (target-role)")

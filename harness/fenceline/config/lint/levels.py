@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib, number, short_name
 from fenceline.config.adopt.fencetimes import ASK_ONLY, hosts, single
-from fenceline.config.adopt.finding import BY_HANG, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.fencelevels import devices_in
 from fenceline.config.convert.xmltree import Element
 
@@ -30,32 +30,32 @@ def targets_of(cib: Cib, members: list[str], level: Element) -> tuple[str, list[
 
 
 @cib_rule("only-asked", "fence_kdump(8), fence_heuristics_ping(8): beside, or before, a device that switches", BY_HANG)
-def only_asked(original: Original, _budget: float) -> Iterator[Finding]:
+def only_asked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node whose devices only ask it, or others: one without power never answers."""
-    cib = original.cib
+    cib = config.cib
     every = [one for block in cib.root.all("fencing-topology") for one in block.all("fencing-level")]
-    for node in original.members if cib.is_on("stonith-enabled", True) else ():
-        mine = [one for one in every if node in targets_of(cib, original.members, one)[1]]
+    for node in config.members if cib.is_on("stonith-enabled", True) else ():
+        mine = [one for one in every if node in targets_of(cib, config.members, one)[1]]
         names = {name for one in mine for name in devices_in(one)}
         told = [one for one in cib.devices if (one.id in names if mine else not hosts(one) or short_name(node) in {
             short_name(host) for host in hosts(one)})]
         if told and all(one.type in ASK_ONLY for one in told):
-            yield at(*(map(cib.at, mine) if mine else [one.place for one in told]), node=single(original, [node]),
+            yield at(*(map(cib.at, mine) if mine else [one.place for one in told]), node=single(config, [node]),
                      text=f"{node} has {' and '.join(one.id for one in told)} alone, which switches nothing: when it "
                           "has no power, or hangs, it is never fenced, and nobody takes over")
 
 
 @cib_rule("asked-too-late", "fence_kdump(8): in the level before the devices that switch", BY_HANG)
-def too_late(original: Original, _budget: float) -> Iterator[Finding]:
+def too_late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who writes his dump is switched off meanwhile."""
-    cib = original.cib
+    cib = config.cib
     dumps = {one.id for one in cib.devices if one.type == "fence_kdump"}
     switches = {one.id for one in cib.devices if one.type not in ASK_ONLY}
     every = [one for block in cib.root.all("fencing-topology") for one in block.all("fencing-level")]
     for one in every:
         names = set(devices_in(one))
         before = [other for other in every if number(other.get("index")) < number(one.get("index"))
-                  and targets_of(cib, original.members, other) == targets_of(cib, original.members, one)]
+                  and targets_of(cib, config.members, other) == targets_of(cib, config.members, one)]
         first = next((other for other in before if switches & set(devices_in(other))), None)
         if names and names <= dumps and first is not None and not any(dumps & set(devices_in(other))
                                                                       for other in before):
@@ -65,20 +65,20 @@ def too_late(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("level-unknown", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", BY_HANG)
-def levels(original: Original, _budget: float) -> Iterator[Finding]:
+def levels(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A level for nobody, with a device that there is not, or with one that fences others."""
-    cib = original.cib
+    cib = config.cib
     told = {device.id: {short_name(host) for host in hosts(device)} for device in cib.devices}
     every = [one for block in cib.root.all("fencing-topology") for one in block.all("fencing-level")]
     own = {short_name(one.get("target")) for one in every if one.get("target")}
     for one in every:
         names = devices_in(one)
-        whom, nodes, places = targets_of(cib, original.members, one)
+        whom, nodes, places = targets_of(cib, config.members, one)
         what = f"the level {one.get('index')} of {whom}"
         if missing := [name for name in names if name not in told]:
             yield at(cib.at(one), text=f"{what} names {', '.join(missing)}, which is no device")
-        if original.members and not nodes:
-            yield at(cib.at(one), text=f"{what} is for no node of the cluster ({', '.join(original.members)}): nobody "
+        if config.members and not nodes:
+            yield at(cib.at(one), text=f"{what} is for no node of the cluster ({', '.join(config.members)}): nobody "
                                        "is fenced by it")
         # Pacemaker takes one topology for a node, that of its name first: others' levels are not put behind its own
         unheard = [node for node in nodes if not one.get("target") and short_name(node) in own]

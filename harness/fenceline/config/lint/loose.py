@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_TAKEOVER, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.needs import NO_SERVICE, torn_groups
 
 #: crm cluster init makes an admin-ip, which needs nothing.
@@ -44,22 +44,22 @@ def _lacks(cib: Cib, one: Primitive, group: list[Primitive], proxied: bool) -> s
 
 @cib_rule("left-alone", "Pacemaker Explained, groups and colocation: what is not bound is placed by itself",
           BY_TAKEOVER)
-def left_alone(original: Original, _budget: float) -> Iterator[Finding]:
+def left_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One resource beside the only group, which lacks just that."""
-    cib = original.cib
+    cib = config.cib
     groups = [members for name, members in cib.units.items() if name == members[0].unit and len(members) > 1
               and name not in cib.clones]
     alone = [one for one in _alone(cib) if one.type not in ("ping", "pingd")]
-    proxied = any(re.search(r"proxy_pass\s+https?://(127\.|localhost)", one.source.text) for one in original.own)
+    proxied = any(re.search(r"proxy_pass\s+https?://(127\.|localhost)", one.source.text) for one in config.own)
     if len(groups) == 1 and len(alone) == 1 and not cib.clones and (what := _lacks(cib, alone[0], groups[0], proxied)):
         yield at(alone[0].place, text=f"{alone[0].id} is bound to nothing, and {groups[0][0].unit} has not {what}: the "
                                       "two may be on different nodes")
 
 
 @cib_rule("locks-missing", "Red Hat, Configuring GFS2; SUSE, OCFS2: DLM runs on every node", BY_TAKEOVER)
-def locks(original: Original, _budget: float) -> Iterator[Finding]:
+def locks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster's file system, or its volumes, without who keeps their locks."""
-    resources = original.cib.resources
+    resources = config.cib.resources
     shared = [one for one in resources if one.value("vg_access_mode") == "lvmlockd"]
     if any(re.search("controld|dlm|clvm|o2cb|cman", one.type) for one in resources):
         if shared and not any(re.search("lvmlock", one.type) for one in resources):

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import number, short_name
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.original import Original, interfaces_of, nodes_of
+from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.lint.quorum import votes
 
 
 @rule("corosync-incomplete", "corosync.conf(5): crypto_cipher, provider; corosync-qdevice(8)", BY_LOSS)
-def incomplete(original: Original, _budget: float) -> Iterator[Finding]:
+def incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A word that another one asks for, and is not there."""
-    corosync = original.corosync
+    corosync = config.corosync
     if corosync is None:
         return
     cipher, digest = corosync.last("totem", "crypto_cipher"), corosync.last("totem", "crypto_hash")
@@ -45,9 +45,9 @@ def incomplete(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("link-noticed-late", "corosync.conf(5): knet_ping_timeout, token / knet_pong_count by default", BY_LINK)
-def noticed_late(original: Original, _budget: float) -> Iterator[Finding]:
+def noticed_late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The token is lost on the dead link before the other one is taken."""
-    corosync = original.corosync
+    corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
     if not nodes or not all(node.last("ring1_addr", "ring1_addr:") for node in nodes):
         return
@@ -62,9 +62,9 @@ def noticed_late(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("quorum-device-votes", "corosync-qdevice(8), model net algorithms: votes", "any node loses its power")
-def device_votes(original: Original, _budget: float) -> Iterator[Finding]:
+def device_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """ffsplit has one vote, lms one less than the nodes."""
-    corosync = original.corosync
+    corosync = config.corosync
     told = corosync.last("quorum", "device", "votes") if corosync else None
     how = corosync.last("quorum", "device", "net", "algorithm") if corosync else None
     if told is None and how is not None and how.value == "ffsplit" and len(nodes_of(corosync)) > 2:
@@ -81,9 +81,9 @@ def device_votes(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("votes-of-one", "corosync.conf(5), nodelist: quorum_votes", BY_LOSS)
-def of_one(original: Original, _budget: float) -> Iterator[Finding]:
+def of_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node that has as many votes as all others."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     found = list(root.walk()) if root else []
     told = [(number(one.get("votes", "1")), one) for one in found if one.tag == "clusternode"]
     whole = sum(count for count, _ in told)
@@ -91,9 +91,9 @@ def of_one(original: Original, _budget: float) -> Iterator[Finding]:
         if 2 * count >= whole:
             yield at(source.at(one.line), text=f"{one.get('name')} has {count} of {whole} votes: when it is lost, all "
                                                "others together have no quorum")
-    corosync = original.corosync
+    corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
-    for node in nodes if len(nodes) > 2 and not original.has_device else ():
+    for node in nodes if len(nodes) > 2 and not config.has_device else ():
         told = node.last("quorum_votes", "quorum_votes:")
         if told is not None and told.value.isdigit() and 2 * int(told.value) >= votes(corosync):
             yield at(corosync.at(told), text=f"this node has {told.value} of {votes(corosync)} votes: when it is lost, "
@@ -101,12 +101,12 @@ def of_one(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("node-names-differ", "Pacemaker Explained, cluster nodes: a node is called as the nodelist has it", BY_LOSS)
-def names(original: Original, _budget: float) -> Iterator[Finding]:
+def names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that Pacemaker knows by another name than Corosync."""
-    corosync, cib = original.corosync, original.cib
+    corosync, cib = config.corosync, config.cib
     nodes = nodes_of(corosync) if corosync else []
-    if original.renamed:
-        old, new, place = original.renamed
+    if config.renamed:
+        old, new, place = config.renamed
         yield at(place, text=f"there is a node {old} here, and all others call it {new}: what they say of it holds for "
                              "nobody")
     if cib is None or not cib.nodes or not nodes or not corosync.root.body:

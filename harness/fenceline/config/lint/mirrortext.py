@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.finding import BY_LOSS, BY_REPLICATION, BY_RETURN, Finding, at, rule
-from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.finding import BY_LOSS, BY_REPLICATION, BY_RETURN, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of
 from fenceline.config.convert.drbd import devices_of
@@ -56,11 +56,11 @@ def _says(block: Directive, host: Directive, word: str) -> bool:
 
 
 @rule("drbd-refuses", "drbdadm(8): conflicting use of an address, a device or a disk", BY_LOSS)
-def refused(original: Original, _budget: float) -> Iterator[Finding]:
+def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources, or volumes, that have the same port, minor or disk on one host."""
     seen: dict[tuple[str, str, str], tuple[str, str]] = {}
     told: dict[str, tuple[str, str]] = {}
-    for one in mirrors(original):
+    for one in mirrors(config):
         if one.is_stacked:
             continue
         for word, host, volume, value, directive in _of_hosts(one.block):
@@ -72,7 +72,7 @@ def refused(original: Original, _budget: float) -> Iterator[Finding]:
                     "refuses both")))
     for place, (first, text) in told.items():
         yield at(place, first, text=text)
-    for one in mirrors(original):
+    for one in mirrors(config):
         hosts = [] if one.is_stacked else [on for on in one.block.all("on") if on.body is not None]
         apart = any(map(_ends, one.block.all("connection")))
         for word in ("device", "disk", *(() if apart else ("address",))):
@@ -88,10 +88,10 @@ def refused(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-drops-writes", "drbd.conf(5), after-sb-0pri, after-sb-1pri, after-sb-2pri, rr-conflict", BY_REPLICATION)
-def drops(original: Original, _budget: float) -> Iterator[Finding]:
+def drops(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """After a split brain one side's records are thrown away, and nobody is asked."""
     places: dict[str, str] = {}
-    for one in mirrors(original):
+    for one in mirrors(config):
         for file, told in one.all(("net",), "after-sb-0pri", "after-sb-1pri", "after-sb-2pri", "rr-conflict"):
             if _DROPS.fullmatch(told.value):
                 places.setdefault(file.at(told), f"{told.name} {told.value}")
@@ -103,25 +103,25 @@ def drops(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-primary-at-boot", "drbd.conf(5), become-primary-on: not with a cluster manager", BY_RETURN)
-def at_boot(original: Original, _budget: float) -> Iterator[Finding]:
+def at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who is promoted is decided twice: by the cluster, and by DRBD's own start."""
-    places = dict.fromkeys((file.at(told), told.value) for one in mirrors(original)
+    places = dict.fromkeys((file.at(told), told.value) for one in mirrors(config)
                            for file, told in one.all(("startup",), "become-primary-on"))
-    clustered = original.cib is None or any(one.type == "drbd" for one in original.cib.resources)
+    clustered = config.cib is None or any(one.type == "drbd" for one in config.cib.resources)
     for place, value in places if clustered else ():
         yield at(place, text=f"become-primary-on {value}: DRBD's own start promotes what the cluster is to promote: a "
                              "node that boots may be primary beside the one that serves")
 
 
 @rule("drbd-other-address", "drbd.conf(5), address: of the host in whose section it is", BY_LOSS)
-def other_address(original: Original, _budget: float) -> Iterator[Finding]:
+def other_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Hosts with each other's addresses, as the nodelist has them."""
-    nodes = nodes_of(original.corosync) if original.corosync else []
+    nodes = nodes_of(config.corosync) if config.corosync else []
     owners = {address: short_name(name.value) for node in nodes if (name := node.last("name", "name:"))
               for address in addresses_of(node).values()}
     links = {address: link for node in nodes for link, address in addresses_of(node).items()}
     every = [(one, [(on, address) for on in one.block.all("on") if (address := on.last("address"))])
-             for one in mirrors(original) if not one.is_stacked]
+             for one in mirrors(config) if not one.is_stacked]
     yield from _unlike([(one, told) for one, told in every if len({_host(address) for _, address in told}) == len(told)
                         and not any(_host(address) in owners for _, address in told)])
     for one, told in every:
@@ -139,7 +139,7 @@ def other_address(original: Original, _budget: float) -> Iterator[Finding]:
                      text=f"{one.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect")
 
 
-def _unlike(every: list[tuple[Mirror, list[tuple[Directive, Directive]]]]) -> Iterator[Finding]:
+def _unlike(every: list[tuple[Mirror, list[tuple[Directive, Directive]]]]) -> Iterator[Diagnostic]:
     """What one resource says of the nodes' addresses, and another one denies, where no nodelist has them."""
     seen: dict[str, tuple[str, str]] = {}
     ways: dict[tuple[str, str], tuple[str, str]] = {}
@@ -168,10 +168,10 @@ def _host(address: Directive) -> str:
 
 @rule("drbd-fenced-by-old-script", "drbd-utils, scripts/crm-fence-peer.sh: it reads the disks' states in /proc/drbd, "
       "where DRBD 9 has none", BY_REPLICATION)
-def old_script(original: Original, _budget: float) -> Iterator[Finding]:
+def old_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD 9 with the handler of 8.4: it bans nobody, and says that it failed."""
     places: dict[str, list[str]] = {}
-    for one in mirrors(original):
+    for one in mirrors(config):
         if one.value(("net", "disk"), "fencing") not in ("resource-only", "resource-and-stonith"):
             continue  # nobody calls it
         is_9 = any(True for on in one.block.all("on") for _ in on.all("node-id")) or any(
@@ -185,11 +185,11 @@ def old_script(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-stacked-wrong", "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address", BY_LOSS)
-def stacked(original: Original, _budget: float) -> Iterator[Finding]:
+def stacked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An upper resource that can't follow the lower one."""
-    known = [one.block.value for one in mirrors(original)]
-    there = floating_anywhere(original)
-    for one in mirrors(original):
+    known = [one.block.value for one in mirrors(config)]
+    there = floating_anywhere(config)
+    for one in mirrors(config):
         for block in one.block.all("stacked-on-top-of"):
             address = block.last("address")
             ip = re.sub(r":\d+$", "", address.words[-1]) if address else ""
@@ -203,18 +203,18 @@ def stacked(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-lower-disk", "DRBD user's guide: a file system is made and mounted on the DRBD device", BY_REPLICATION)
-def lower(original: Original, _budget: float) -> Iterator[Finding]:
+def lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The disk under the mirror is mounted, or offered to others: nothing is copied to the other node."""
-    disks = {told.words[-1]: one.block.value for one in mirrors(original) if not one.is_stacked
+    disks = {told.words[-1]: one.block.value for one in mirrors(config) if not one.is_stacked
              for outer in (one.block, *one.block.all("on", "volume")) for told in outer.all("disk")
              if told.body is None}
-    below = {block.value for one in mirrors(original) for block in one.block.all("stacked-on-top-of")}
-    lower = {device: one.block.value for one in mirrors(original) if one.block.value in below
+    below = {block.value for one in mirrors(config) for block in one.block.all("stacked-on-top-of")}
+    lower = {device: one.block.value for one in mirrors(config) if one.block.value in below
              for device in devices_of(one.block)}
-    resources = original.cib.resources if original.cib else []
+    resources = config.cib.resources if config.cib else []
     units = [(one.value("path"), "", one.parameters["path"][1]) for one in resources
              if one.type == "iSCSILogicalUnit" and "path" in one.parameters]
-    for device, _, place in (*mounts(original), *units):
+    for device, _, place in (*mounts(config), *units):
         if device in lower:
             yield at(place, text=f"{device} is used, on which another DRBD resource is stacked ({lower[device]}): "
                                  "nothing that is written there is copied to the third place")
@@ -224,9 +224,9 @@ def lower(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-not-connected", "drbd.conf(5), DRBD 9: node-id, connection-mesh, connection", BY_LOSS)
-def not_connected(original: Original, _budget: float) -> Iterator[Finding]:
+def not_connected(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of three replicas two that never hear each other, or that have one number."""
-    for one in (one for one in mirrors(original) if not one.is_stacked):  # joined by the hosts below them
+    for one in (one for one in mirrors(config) if not one.is_stacked):  # joined by the hosts below them
         hosts = {short_name(word): on for on in one.block.all("on") if on.body is not None for word in on.words[1:]}
         seen: dict[str, Directive] = {}
         for on in hosts.values():
@@ -241,7 +241,7 @@ def not_connected(original: Original, _budget: float) -> Iterator[Finding]:
         for told, names in ties:
             strange = [name for name in names if name not in hosts]
             # a section that is called otherwise than the member is told by itself
-            if strange and not (set(strange) <= set(original.members) and set(hosts) - set(original.members)):
+            if strange and not (set(strange) <= set(config.members) and set(hosts) - set(config.members)):
                 yield at(one.file.at(told), text=f"{one.block.value}: {', '.join(strange)} has no section (but "
                                                  f"{', '.join(hosts)}): drbdadm refuses it")
         if len(hosts) < 3 or any(set(names) - hosts.keys() for _, names in ties):

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import Finding, at, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.storage import mirrors
 
 _LOST = "the active node loses its power while records are written"
@@ -31,10 +31,10 @@ _LIMITS = {("disk", "al-extents"): (7, 65534), ("net", "timeout"): (1, 600), ("n
 
 
 @rule("drbd-words", "drbd.conf(5): on-io-error, disk-flushes, fencing, ko-count, quorum", _LOST)
-def words(original: Original, _budget: float) -> Iterator[Finding]:
+def words(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting that loses writes, or one with which DRBD does not start."""
     seen = set()
-    for mirror in mirrors(original):
+    for mirror in mirrors(config):
         for (section, word), wrong in _WRONG.items():
             for file, told in mirror.all((section,), word)[-1:]:
                 if told.value in wrong and file.at(told) not in seen:

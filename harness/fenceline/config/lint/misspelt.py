@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterator
 
 from fenceline.config.adopt.agents import KNOWN_PORTS
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, FINDINGS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_LOSS, FINDINGS, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.advised import ADVISED
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.lint.checks import DAEMONS
@@ -33,16 +33,16 @@ _TIMES = ("failure-timeout", "stonith-timeout", "cluster-recheck-interval", "dc-
 
 
 @rule("agent-misspelt", "Pacemaker Explained, resource classes: the agent is a file of that name", BY_LOSS)
-def agents(original: Original, _budget: float) -> Iterator[Finding]:
+def agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent, or a unit, that there is not."""
-    own = " ".join(one.source.text + one.name for one in original.own)
+    own = " ".join(one.source.text + one.name for one in config.own)
     scripts = {*_UNITS, "Filesystem", "IPaddr", "IPaddr2", "drbddisk", "LVM", "MailTo"}
-    for file in original.haresources:
+    for file in config.haresources:
         for line, words in file.lines:
             for word in (word.partition("::")[0] for word in words[1:]):
                 if (near := nearly(word, scripts)) and word not in own:
                     yield at(file.at_word(line, word), text=f"there is no {word}, but {near}: it never starts")
-    for one in original.cib.primitives if original.cib else ():
+    for one in config.cib.primitives if config.cib else ():
         known = _AGENTS if one.provider == "heartbeat" else _KNOWN.get(one.kind, ())
         near = nearly(one.type.removesuffix(".service"), known)
         if near and one.type not in own:
@@ -50,9 +50,9 @@ def agents(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("no-number", "Pacemaker Explained: scores, times", BY_LOSS)
-def numbers(original: Original, _budget: float) -> Iterator[Finding]:
+def numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A score or a time that is none: it is 0, or the default."""
-    cib = original.cib
+    cib = config.cib
     told = {place: (word, value) for settings in (cib.defaults, cib.properties, *(one.meta for one in cib.primitives))
             for word, (value, place) in settings.items()}
     for place, (word, value) in told.items():
@@ -67,10 +67,10 @@ def numbers(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("agents-folder-misspelt", "the agent's metadata; what moves is on the disk that moves", BY_LOSS)
-def agents_folders(original: Original, budget: float) -> Iterator[Finding]:
+def agents_folders(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A path that an agent is told, a letter away from the folder that is mounted beside it."""
-    cib = original.cib
-    told = {place for one in FINDINGS["not-on-its-disk"](original, budget) for place in one.places}
+    cib = config.cib
+    told = {place for one in FINDINGS["not-on-its-disk"](config, budget) for place in one.places}
     mounts = {folder: one for one in cib.resources if len(folder := mounted_on(one)) > 3}
     for mount, brings in mounts.items():
         place = brings.parameters["pool" if brings.type == "ZFS" else "directory"][1]
@@ -93,11 +93,11 @@ def _is_meant_for(path: str, mount: str, mounts: Collection[str]) -> bool:
 
 
 @rule("folder-misspelt", "the daemon's own file; what moves is on the disk that moves", BY_LOSS)
-def folders(original: Original, _budget: float) -> Iterator[Finding]:
+def folders(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A path that is on the disk which moves, but for one letter."""
-    there = {one for one in mounted_folders(original) if one.count("/") > 1}
+    there = {one for one in mounted_folders(config) if one.count("/") > 1}
     # what the agents of a CIB are told has a rule of its own
-    files = [*original.own, *(one for one in original.files if one.kind == "cluster.conf")]
+    files = [*config.own, *(one for one in config.files if one.kind == "cluster.conf")]
     for source, number, line in lines(files if there else ()):
         for path in re.findall(r"(?<![\w/.:-])/[\w./-]*[\w/-]", line.partition("#")[0]):
             for mount in sorted(there):

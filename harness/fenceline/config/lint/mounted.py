@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, rule
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
 from fenceline.config.convert.volumes import volume_of
 from fenceline.config.lint.paths import data, is_under
@@ -25,25 +25,25 @@ def _plain(device: str) -> str:
 
 
 @rule("made-otherwise", "mount(8): -t; mkfs(8)", BY_LOSS)
-def otherwise(original: Original, _budget: float) -> Iterator[Finding]:
+def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is mounted as another than it was made."""
     made = {_plain(match[3]): (match[1] or match[2], source.at(number))
-            for source, number, line in lines(original.files) if (match := _MADE.match(line))}
-    for device, fstype, place in mounts(original):
+            for source, number, line in lines(config.files) if (match := _MADE.match(line))}
+    for device, fstype, place in mounts(config):
         kind, there = made.get(_plain(device), ("", ""))
         # ext4 reads its forerunners
         if kind and fstype not in ("", "auto", kind) and not (fstype == "ext4" and kind in ("ext2", "ext3")):
             yield at(place, there, text=f"{device} was made as {kind}, and is mounted as {fstype}: it can't be mounted")
 
 
-def _old_services(original: Original) -> Iterator[tuple[list[tuple[str, str]], list[str]]]:
+def _old_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str]], list[str]]]:
     """([(the options of a file system, their place)], who is beside it) of each service of heartbeat's and cman's."""
-    for one in original.haresources:
+    for one in config.haresources:
         for line, words in one.lines:
             parts = [word.split("::") for word in words[1:]]
             yield [(part[4], one.at_word(line, "::".join(part))) for part in parts
                    if part[0] == "Filesystem" and len(part) > 4], [part[0] for part in parts]
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for rm in root.all("rm") if root is not None else ():
         for service in rm.all("service"):
             parts = started(service, resources_of(rm))
@@ -52,16 +52,16 @@ def _old_services(original: Original) -> Iterator[tuple[list[tuple[str, str]], l
 
 
 @rule("mounted-read-only", "mount(8): ro", BY_LOSS)
-def read_only(original: Original, _budget: float) -> Iterator[Finding]:
+def read_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that nobody may write to, with the data of who writes."""
-    for disks, names in _old_services(original):
+    for disks, names in _old_services(config):
         writes = [name for name in names if _WRITES.fullmatch(name)]
         if len(disks) == 1 and writes and "ro" in disks[0][0].split(","):
             yield at(disks[0][1], text=f"the disk is read-only, and {writes[0]} writes there: it does not start")
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         if one.type != "Filesystem" or "ro" not in re.split(r"[\s,]+", one.value("options")):
             continue
-        writes = [other.id for other, _, folder, _ in data(original) if is_under(folder, one.value("directory"))
+        writes = [other.id for other, _, folder, _ in data(config) if is_under(folder, one.value("directory"))
                   and (other.type != "exportfs" or "rw" in re.split(r"[\s,]+", other.value("options")))]
         if writes:
             yield at(one.parameters["options"][1], text=f"{one.id} is mounted read-only, and {writes[0]} writes there: "

@@ -8,16 +8,16 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.adopt.cibview import number
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, BY_SPLIT, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original, interfaces_of, nodes_of
+from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, BY_SPLIT, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.convert.blocks import Directive
 
 #: How agents that speak to a cloud are called: awsvip, fence_gce.
 _CLOUDS = re.compile(r"(fence_)?(aws|azure|gce|gcp|aliyun|ec2)")
 
 
-def _links(original: Original) -> list[Directive]:
-    return interfaces_of(original.corosync) if original.corosync else []
+def _links(config: SourceConfig) -> list[Directive]:
+    return interfaces_of(config.corosync) if config.corosync else []
 
 
 def _value(link: Directive, name: str) -> str:
@@ -26,38 +26,38 @@ def _value(link: Directive, name: str) -> str:
 
 
 @rule("multicast-heard-by-none", "corosync.conf(5), interface: mcastaddr, ttl", BY_SPLIT)
-def unheard(original: Original, _budget: float) -> Iterator[Finding]:
+def unheard(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group that is none, and messages that never leave the node."""
-    for one in _links(original):
+    for one in _links(config):
         group = _value(one, "mcastaddr")
         try:
             is_group = not group or ipaddress.ip_address(group).is_multicast
         except ValueError:
             continue  # that it is no address is told
         if not is_group:
-            yield at(original.corosync.at(one.last("mcastaddr", "mcastaddr:")),
+            yield at(config.corosync.at(one.last("mcastaddr", "mcastaddr:")),
                      text=f"{group} is no multicast address (224.0.0.0 to 239.255.255.255): the nodes do not hear each "
                           "other")
         if _value(one, "ttl") == "0":
-            yield at(original.corosync.at(one.last("ttl", "ttl:")),
+            yield at(config.corosync.at(one.last("ttl", "ttl:")),
                      text="ttl 0: what a node says does not leave it: no node hears another")
 
 
 @cib_rule("multicast-in-a-cloud", "Azure, AWS, Google Cloud: virtual networks carry no multicast; corosync.conf(5), "
           "transport", BY_SPLIT)
-def in_a_cloud(original: Original, _budget: float) -> Iterator[Finding]:
+def in_a_cloud(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heartbeats for a group, in a network that leads only to machines."""
-    told = original.corosync.last("totem", "transport") if original.corosync else None
+    told = config.corosync.last("totem", "transport") if config.corosync else None
     if told is not None and told.value.lower() == "udp" and any(
-            _CLOUDS.match(one.type) for one in original.cib.primitives):
+            _CLOUDS.match(one.type) for one in config.cib.primitives):
         yield at(told.place, text="transport udp is multicast, which no cloud's network carries: the nodes do not hear "
                                   "each other; udpu and knet need none")
 
 
 @rule("rings-as-one", "corosync.conf(5), interface: bindnetaddr, mcastaddr, mcastport; rrp_mode", BY_LINK)
-def as_one(original: Original, _budget: float) -> Iterator[Finding]:
+def as_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two rings that are one, or that Corosync does not take."""
-    corosync, links = original.corosync, _links(original)
+    corosync, links = config.corosync, _links(config)
     if corosync is None or nodes_of(corosync):  # what its addresses say is told
         return
     for one, other in combinations(links, 2):
@@ -76,10 +76,10 @@ def as_one(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("votes-of-nobody", "votequorum(5): expected_votes, or a nodelist", BY_LOSS)
-def of_nobody(original: Original, _budget: float) -> Iterator[Finding]:
+def of_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Neither the nodes are listed nor how many they are."""
-    corosync = original.corosync
-    if corosync and _links(original) and not nodes_of(corosync) and not corosync.last("quorum", "expected_votes"):
+    corosync = config.corosync
+    if corosync and _links(config) and not nodes_of(corosync) and not corosync.last("quorum", "expected_votes"):
         told = corosync.last("quorum", "provider")
         if told is not None and told.value == "corosync_votequorum":
             yield at(told.place, text="there is no nodelist, and no expected_votes: Corosync does not know how many "

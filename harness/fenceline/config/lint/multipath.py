@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import File, Original
+from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive, parse_blocks
 from fenceline.config.lint.storage import mounts
 from fenceline.core.errors import FencelineError
@@ -18,9 +18,9 @@ _STORAGE = "the storage is cut off from the active node"
 _BEGINS = re.compile(r"^\s*(defaults|devices|multipaths|blacklist)\s*\{", re.MULTILINE)
 
 
-def _files(original: Original) -> Iterator[File]:
+def _files(config: SourceConfig) -> Iterator[File]:
     """Those that can be read."""
-    for one in original.own:
+    for one in config.own:
         if _BEGINS.search(one.source.text):
             with contextlib.suppress(FencelineError):
                 yield File(one.source, parse_blocks(one.source, "#!", by_line=True), one.node)
@@ -32,9 +32,9 @@ def _disks(file: File) -> Iterator[Directive]:
 
 
 @rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _STORAGE)
-def queueing(original: Original, _budget: float) -> Iterator[Finding]:
+def queueing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Writes wait for a disk that is gone, and so does the failover."""
-    for source, number, line in lines(one for one in original.own if _BEGINS.search(one.source.text)):
+    for source, number, line in lines(one for one in config.own if _BEGINS.search(one.source.text)):
         if re.match(r"\s*(no_path_retry\s+\"?queue|features\s+\"1 queue_if_no_path)", line):
             yield at(source.at(number), remark=True,
                      text=f"{' '.join(line.split())}: when all paths are lost, writes wait for ever: no monitor "
@@ -42,9 +42,9 @@ def queueing(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("disk-of-two-names", "multipath.conf(5): multipaths, wwid, alias", BY_LOSS)
-def two_names(original: Original, _budget: float) -> Iterator[Finding]:
+def two_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One disk that is said to be two, or two that are called the same, so that one of the two is not there."""
-    for file in _files(original):
+    for file in _files(config):
         seen: dict[tuple[str, str], str] = {}
         for word, what in (("wwid", "two disks have the wwid"), ("alias", "two disks are called")):
             for told in (told for one in _disks(file) for told in one.all(word)):
@@ -54,9 +54,9 @@ def two_names(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("disk-left-out", "multipath.conf(5): blacklist, blacklist_exceptions", _STORAGE)
-def left_out(original: Original, _budget: float) -> Iterator[Finding]:
+def left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that has a name, and is on the list of those that get none."""
-    for file in _files(original):
+    for file in _files(config):
         named = {told.value: one for one in _disks(file) for told in one.all("wwid")}
         let = list(file.root.inside("blacklist_exceptions"))
         for told in (told for block in file.root.all("blacklist") for told in block.all("wwid", "devnode")):
@@ -71,15 +71,15 @@ def left_out(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("alias-unknown", "multipath.conf(5): alias, user_friendly_names", BY_LOSS)
-def alias(original: Original, _budget: float) -> Iterator[Finding]:
+def alias(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk by a name that multipath does not give."""
-    files = list(_files(original))
+    files = list(_files(config))
     names = {told.value: file.at(told) for file in files for one in _disks(file) for told in one.all("alias")}
-    texts = [value for one in original.cib.primitives for value, _ in one.parameters.values()]
+    texts = [value for one in config.cib.primitives for value, _ in one.parameters.values()]
     unused = [name for name in names if not any(re.search(rf"(?<![\w-]){re.escape(name)}(?![a-zA-Z_])", text)
                                                 for text in texts)]
     friendly = [told for file in files for told in (file.last("defaults", "user_friendly_names"),) if told]
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         for word, (value, place) in one.parameters.items():
             match = re.fullmatch(r"/dev/mapper/([\w.-]+?)(?:-part\d+|p\d+)?", value)
             if match is None or {match[1], re.sub(r"\d+$", "", match[1])} & names.keys():
@@ -95,11 +95,11 @@ def alias(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("alias-on-some-only", "multipath.conf(5): alias, the same on all nodes", BY_LOSS)
-def on_some(original: Original, _budget: float) -> Iterator[Finding]:
+def on_some(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that has the name by which it is mounted on one node, and another one elsewhere."""
-    files = [one for one in _files(original) if one.node]
+    files = [one for one in _files(config) if one.node]
     names = [{told.value: told for disk in _disks(one) for told in disk.all("alias")} for one in files]
-    for device, _, place in mounts(original):
+    for device, _, place in mounts(config):
         name = device.removeprefix("/dev/mapper/")
         has = [name in told for told in names]
         if name != device and any(has) and not all(has):

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import ADDRESSES, CLUSTER_FILESYSTEMS, STORAGE
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_TAKEOVER, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.volumes import volume_of
 
@@ -104,9 +104,9 @@ def reaches(cib: Cib, tag: str, one: str, other: str) -> bool:
 
 
 @cib_rule("group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", BY_TAKEOVER)
-def out_of_order(original: Original, _budget: float) -> Iterator[Finding]:
+def out_of_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is on a disk stands before it in their group."""
-    cib = original.cib
+    cib = config.cib
     told = list(needs(cib)) + [(one, other) for one in cib.resources for other in cib.units.get(one.unit, ())
                                if (one.type in ("mdraid", "Raid1") and other.type == "iscsi")
                                or (one.type == "Filesystem" and other.type == "iscsi"
@@ -143,9 +143,9 @@ def out_of_order(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("address-before-exports", "Red Hat, Configuring an active/passive NFS server: the address starts after the "
           "exports", BY_TAKEOVER)
-def too_early(original: Original, _budget: float) -> Iterator[Finding]:
+def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Clients that ask at the address, and are told that there is no such file system."""
-    for name, members in original.cib.units.items():
+    for name, members in config.cib.units.items():
         exports = [index for index, one in enumerate(members) if one.type == "exportfs"]
         early = [one for one in members[:exports[0] if exports else 0] if one.type in ADDRESSES]
         # until portblock lets them, nobody asks
@@ -170,9 +170,9 @@ def torn_groups(cib: Cib) -> dict[str, str]:
 
 
 @cib_rule("group-torn", "Pacemaker Explained, groups; pcs(8), resource create --group", BY_TAKEOVER)
-def torn(original: Original, _budget: float) -> Iterator[Finding]:
+def torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource in a group that is called nearly as the others' is: it is bound to nothing."""
-    cib = original.cib
+    cib = config.cib
     for name, like in torn_groups(cib).items():
         mine = cib.units[name]
         yield at(*(part.place for part in mine), text=f"{', '.join(part.id for part in mine)} is in the group {name}, "
@@ -181,9 +181,9 @@ def torn(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("disk-not-bound", _TOLD, BY_TAKEOVER)
-def not_bound(original: Original, _budget: float) -> Iterator[Finding]:
+def not_bound(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Neither together nor one after the other: what only one of them says has rules of its own."""
-    cib, seen = original.cib, set()
+    cib, seen = config.cib, set()
     alone: dict[str, list[Primitive]] = {}
     apart = [set(pair) for pair in torn_groups(cib).items()]
     for one, other in needs(cib):
@@ -205,9 +205,9 @@ def not_bound(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("colocation-not-mandatory", "Pacemaker Explained, colocation: only INFINITY is mandatory", BY_TAKEOVER)
-def advisory(original: Original, _budget: float) -> Iterator[Finding]:
+def advisory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A wish, where the disk is needed."""
-    cib = original.cib
+    cib = config.cib
     wanted = {(one.unit, other.unit) for one, other in needs(cib)}
     mirrors = {one.unit for one in cib.resources if one.agent == "ocf:linbit:drbd"}
     firm = {pair for told in cib.constraints("rsc_colocation") if points(told.get("score", "INFINITY")) >= INFINITY

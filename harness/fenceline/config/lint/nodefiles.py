@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, rule
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
 from fenceline.config.convert.cibvalues import FALSE, seconds
 from fenceline.config.lint.addresses import floating_anywhere
@@ -15,38 +15,38 @@ from fenceline.config.lint.addresses import floating_anywhere
 _GRACE = 90.0  # s: what NFS servers wait by default until clients have said what they had open
 
 
-def _has(*types: str) -> Callable[[Original], bool]:
+def _has(*types: str) -> Callable[[SourceConfig], bool]:
     """Whether a resource, or a fencing device, is of one of ``types``."""
-    return lambda original: original.cib is not None and any(one.type in types for one in original.cib.primitives)
+    return lambda config: config.cib is not None and any(one.type in types for one in config.cib.primitives)
 
 
-def _shares_gfs(original: Original) -> bool:
+def _shares_gfs(config: SourceConfig) -> bool:
     """Whether several nodes have a GFS2 at once; one at a time needs no locks."""
-    return original.cib is not None and any(one.type == "Filesystem" and one.cloned is not None
-                                            and one.value("fstype") == "gfs2" for one in original.cib.resources)
+    return config.cib is not None and any(one.type == "Filesystem" and one.cloned is not None
+                                            and one.value("fstype") == "gfs2" for one in config.cib.resources)
 
 
 _READ_ONLY = r"(super[-_])?read[-_]only\s*=\s*(?i:1|on|true)\b"
 
 
-def _stays_read_only(original: Original) -> bool:
+def _stays_read_only(config: SourceConfig) -> bool:
     """Whether all MySQL servers are read-only, are no mere replicas, and nothing lifts it where the address is."""
-    texts = [one.source.text for one in original.files]
+    texts = [one.source.text for one in config.files]
     servers = [text for text in texts if re.search(r"^\s*\[(mysqld|mariadb|server)", text, re.MULTILINE)]
     scripts = {name.rpartition("/")[2] for text in texts
                for name in re.findall(r"^\s*notify\w*\s+[\"']?([^\s\"']+)", text, re.MULTILINE)}
     if (not all(re.search(rf"^\s*{_READ_ONLY}", text, re.MULTILINE) for text in servers)
-            or scripts - {one.base for one in original.files}
+            or scripts - {one.base for one in config.files}
             or any(re.search(r"read_only\s*=\s*(0|off|false)", text, re.IGNORECASE) for text in texts)):
         return False
-    if original.cib is None:  # who numbers its records in steps takes writes, as the other one does
+    if config.cib is None:  # who numbers its records in steps takes writes, as the other one does
         return len(servers) > 1 and all(re.search(r"auto.increment.increment", text) for text in servers)
-    return not any(original.cib.is_promotable(one) for one in original.cib.clones) and any(
-        one.type == "Filesystem" and one.cloned is None for one in original.cib.resources)
+    return not any(config.cib.is_promotable(one) for one in config.cib.clones) and any(
+        one.type == "Filesystem" and one.cloned is None for one in config.cib.resources)
 
 
-def _is_fenced(original: Original) -> bool:
-    return original.cib is not None and bool(original.cib.devices)
+def _is_fenced(config: SourceConfig) -> bool:
+    return config.cib is not None and bool(config.cib.devices)
 
 
 #: (a line that is wrong, of which clusters, what follows, whose word that is)
@@ -87,19 +87,19 @@ _LINES = (
 
 
 @rule("node-file-wrong", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", BY_LOSS)
-def wrong(original: Original, _budget: float) -> Iterator[Finding]:
+def wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting of the nodes by which fencing, or the storage, does not do what the cluster waits for."""
-    for source, number, line in lines(original.files):
+    for source, number, line in lines(config.files):
         for pattern, is_so, why in _LINES:
-            if re.match(rf"\s*{pattern}", line) and is_so(original):
+            if re.match(rf"\s*{pattern}", line) and is_so(config):
                 yield at(source.at(number), text=f"{' '.join(line.partition('#')[0].split())}: {why}")
 
 
 @rule("nfs-waits", "nfs.conf(5), nfsd: grace-time, host", BY_LOSS)
-def nfs(original: Original, _budget: float) -> Iterator[Finding]:
+def nfs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server that lets nobody write for longer than the service may be away, or that clients don't reach."""
-    moved = floating_anywhere(original)
-    for file in original.own:
+    moved = floating_anywhere(config)
+    for file in config.own:
         told = read_ini(file).told
         value, place = told.get(("nfsd", "grace-time"), ("", ""))
         if (seconds(value) or 0.0) > _GRACE:
@@ -108,7 +108,7 @@ def nfs(original: Original, _budget: float) -> Iterator[Finding]:
         off = {word.removeprefix("vers"): its for (section, word), (value, its) in told.items()
                if section == "nfsd" and re.match(r"vers[\d.]+$", word)
                and value.lower() in FALSE}
-        for source, number, line in lines(original.files if off else ()):
+        for source, number, line in lines(config.files if off else ()):
             match = re.search(r"(?:^[^#]*\snfs4?\s.*|type=[\"']?nfs4?\b.*|-t nfs4?\b.*)\b(?:nfs)?vers=([\d.]+)", line)
             is_ours = match and any(re.search(rf"(?<![\d.]){re.escape(one)}:", line) for one in moved)
             version = next((its for its in (match[1], match[1].partition(".")[0]) if its in off), "") if is_ours else ""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import Finding, at, rule
+from fenceline.config.adopt.finding import Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import own_addresses
 
 _HEARTBEAT = "the nodes start"
@@ -25,10 +25,10 @@ _OWN = (
 
 
 @rule("nodes-alike", "iscsid(8): InitiatorName; fence_mpath(8); lvmsystemid(7)", _HEARTBEAT)
-def alike(original: Original, _budget: float) -> Iterator[Finding]:
+def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that are one for their storage: the second was copied from the first."""
     seen: dict[tuple[int, str], str] = {}
-    for source, number, line in lines(original.own):
+    for source, number, line in lines(config.own):
         for index, (pattern, why) in enumerate(_OWN):
             match = pattern.match(line)
             first = seen.setdefault((index, match[1]), source.at(number)) if match else ""
@@ -38,12 +38,12 @@ def alike(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("name-of-another-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike",
       _HEARTBEAT)
-def misled(original: Original, _budget: float) -> Iterator[Finding]:
+def misled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node's name that leads to the node which asks, or to another one."""
-    asked = {name for name in own_addresses(original) if re.search("[A-Za-z]", name) and ":" not in name}
-    if original.cluster_conf is not None:
-        asked |= set(original.members)
-    for file in original.own:
+    asked = {name for name in own_addresses(config) if re.search("[A-Za-z]", name) and ":" not in name}
+    if config.cluster_conf is not None:
+        asked |= set(config.members)
+    for file in config.own:
         known: dict[str, str] = {}
         there: dict[str, tuple[str, str]] = {}
         for source, number, line in lines([file]):

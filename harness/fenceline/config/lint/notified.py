@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.lint.keepalived import instances, script_of
@@ -35,9 +35,9 @@ def _are_exchanged(told: dict[str, Directive]) -> bool:
 
 
 @rule("roles-exchanged", "keepalived.conf(5): notify_master, notify_backup", BY_LOSS)
-def exchanged(original: Original, _budget: float) -> Iterator[Finding]:
+def exchanged(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who takes the addresses is told to be the standby, or the other way round."""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for block in one.root.all("vrrp_instance", "vrrp_sync_group"):
             told = {word: command for word in ("notify_master", "notify_backup") if (command := block.last(word))}
             wrong = [command for word, command in told.items()
@@ -58,9 +58,9 @@ def _lasts(text: str) -> float:
 
 
 @rule("check-never-ends", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", BY_LOSS)
-def never_ends(original: Original, _budget: float) -> Iterator[Finding]:
+def never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that has less time than it takes when all is well."""
-    for one in original.keepalived:
+    for one in config.keepalived:
         checks = [(block, "script", "timeout") for block in one.root.all("vrrp_script")]
         checks += [(check, "misc_path", "misc_timeout") for server in one.root.all("virtual_server")
                    for real in server.all("real_server") for check in real.all("MISC_CHECK")]
@@ -68,7 +68,7 @@ def never_ends(original: Original, _budget: float) -> Iterator[Finding]:
             told, limit = block.last(command), block.last(word)
             if told is None or limit is None or not (most := seconds(limit.value)):
                 continue
-            script = script_of(original, told.value)
+            script = script_of(config, told.value)
             wait = _lasts(script.source.text if script else told.value)
             if wait >= most:
                 yield at(one.at(limit), one.at(told),
@@ -82,9 +82,9 @@ def _tracked(block: Directive, *words: str) -> set[str]:
 
 
 @rule("nothing-tracked", "keepalived.conf(5): track_script, track_process", BY_KILL)
-def nothing_tracked(original: Original, _budget: float) -> Iterator[Finding]:
+def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Addresses that stay where nothing answers, beside others that move; checks that no instance asks for."""
-    every = [one for told in instances(original).values() for one in told]
+    every = [one for told in instances(config).values() for one in told]
     tracked = {name for one in every for block in (one.block, one.synced or one.block)
                for name in _tracked(block, *_TRACKS)}
     for one in every:
@@ -99,7 +99,7 @@ def nothing_tracked(original: Original, _budget: float) -> Iterator[Finding]:
             yield at(one.file.at(one.block), one.at(*_TRACKS),
                      text=f"{one.block.words[1]} does not track {what}, and {looks[0].block.words[1]} does: when the "
                           "service dies, its addresses stay where nothing answers")
-    for one in original.keepalived if not tracked else ():
+    for one in config.keepalived if not tracked else ():
         for block in one.root.all("vrrp_script", "vrrp_track_process"):
             yield at(one.at(block), text=f"{' '.join(block.words)} is tracked by no instance: when it fails, the "
                                          "addresses stay")

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from itertools import combinations
 
 from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.original import SourceConfig, nodes_of
 
 
 def last_number(text: str) -> int | None:
@@ -18,29 +18,29 @@ def last_number(text: str) -> int | None:
     return ord(match[1]) - ord("a") + 1 if match else None
 
 
-def _numberings(original: Original) -> Iterator[dict[str, int | None]]:
+def _numberings(config: SourceConfig) -> Iterator[dict[str, int | None]]:
     """{node: its number} by each thing that numbers them: their addresses, their names."""
-    names = [short_name(name) for name in original.members]
+    names = [short_name(name) for name in config.members]
     told = {}
-    for node in nodes_of(original.corosync) if original.corosync else ():
+    for node in nodes_of(config.corosync) if config.corosync else ():
         address, name = node.last("ring0_addr", "ring0_addr:"), node.last("name", "name:")
         if address and name and re.fullmatch(r"[\d.]+", address.value):
             told[short_name(name.value)] = last_number(address.value)
     yield told
-    yield {short_name(on.value): last_number(address.words[-1]) for one in original.drbd
+    yield {short_name(on.value): last_number(address.words[-1]) for one in config.drbd
            for block in one.root.all("resource") for on in block.all("on") if (address := on.last("address"))}
     yield {name: last_number(name) for name in names}
-    sent = [words[1] for _, words in (original.ha_cf[0].all("ucast") if original.ha_cf else ()) if len(words) > 1]
+    sent = [words[1] for _, words in (config.ha_cf[0].all("ucast") if config.ha_cf else ()) if len(words) > 1]
     if len(sent) == len(names) and names == sorted(names):  # the same lines on all, in the order of the nodes
         yield dict(zip(names, map(last_number, sent), strict=True))
 
 
-def exchanged(original: Original, bmcs: Mapping[str, str]) -> tuple[str, str] | None:
+def exchanged(config: SourceConfig, bmcs: Mapping[str, str]) -> tuple[str, str] | None:
     """The two nodes of which each has the other's of ``bmcs`` {node: address}: with these exchanged all are numbered as
     the nodes are, in whatever way these are numbered; None where there are none."""
     ends = {name: last_number(address) for name, address in bmcs.items() if re.fullmatch(r"[\d.]+", address)}
     found = None
-    for told in _numberings(original):
+    for told in _numberings(config):
         if len(ends) < 2 or ends.keys() != bmcs.keys() or not ends.keys() <= told.keys() or None in (
                 *ends.values(), *(told[name] for name in ends)):
             continue

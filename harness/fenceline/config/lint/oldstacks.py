@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DARK, BY_LINK, BY_LOSS, BY_NOTHING, BY_SPLIT, FINDINGS, Finding, at, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_DARK, BY_LINK, BY_LOSS, BY_NOTHING, BY_SPLIT, FINDINGS, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import Settings
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.convert.fencedevices import TOYS
@@ -29,10 +29,10 @@ def _time(settings: Settings, word: str) -> tuple[float, str] | None:
 
 
 @rule("haresources-differ", "heartbeat's documentation: haresources is the same on all nodes", BY_NOTHING)
-def differ(original: Original, _budget: float) -> Iterator[Finding]:
+def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node would start what the other does not know."""
-    for files, word in ((original.haresources, "haresources"), (original.ha_cf, "ha.cf"),
-                        (original.authkeys, "authkeys")):
+    for files, word in ((config.haresources, "haresources"), (config.ha_cf, "ha.cf"),
+                        (config.authkeys, "authkeys")):
         for other in files[1:]:
             first = files[0]
             # lines may stand in any order, the words of one not
@@ -75,10 +75,10 @@ def _difference(first: Settings, other: Settings) -> tuple[str, str]:
 
 
 @rule("deadtime", "ha.cf(5): warntime is less than deadtime", _STILL)
-def deadtime(original: Original, _budget: float) -> Iterator[Finding]:
+def deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nobody is warned before the peer is shot."""
     places, text = [], ""
-    for one in original.ha_cf:
+    for one in config.ha_cf:
         dead, warn, beat = (_time(one, word) for word in ("deadtime", "warntime", "keepalive"))
         if dead and warn and dead[0] <= warn[0]:
             places += [dead[1], warn[1]]
@@ -95,16 +95,16 @@ def deadtime(original: Original, _budget: float) -> Iterator[Finding]:
             break
     if places:
         # the same lines of each node's file
-        times = {word: [told[1] for one in original.ha_cf if (told := _time(one, word))]
+        times = {word: [told[1] for one in config.ha_cf if (told := _time(one, word))]
                  for word in ("deadtime", "warntime", "keepalive")}
         yield at(*places, *(place for same in times.values() if not set(places).isdisjoint(same) for place in same),
                  text=text)
 
 
 @rule("deadping", "heartbeat's source, config.c: deadping is more than two keepalives", BY_LOSS)
-def deadping(original: Original, _budget: float) -> Iterator[Finding]:
+def deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """With so little time for a ping node heartbeat refuses its file."""
-    told = [(ping, beat) for one in original.ha_cf if (ping := _time(one, "deadping")) and (
+    told = [(ping, beat) for one in config.ha_cf if (ping := _time(one, "deadping")) and (
         beat := _time(one, "keepalive")) and ping[0] <= 2 * beat[0]]
     if told:
         yield at(*(place for pair in told for _, place in pair),
@@ -113,18 +113,18 @@ def deadping(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("deadtime-short", "ha.cf(5), deadtime: it is found by a warntime under load", _STILL)
-def deadtime_short(original: Original, _budget: float) -> Iterator[Finding]:
+def deadtime_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that is busy for a moment is taken for dead."""
-    told = [dead for one in original.ha_cf if (dead := _time(one, "deadtime")) and dead[0] < 1]
+    told = [dead for one in config.ha_cf if (dead := _time(one, "deadtime")) and dead[0] < 1]
     if told:
         yield at(*(place for _, place in told), text=f"deadtime {told[0][0]:g} s: a node that is busy for as long is "
                                                      "taken for dead, and both run the services")
 
 
 @rule("initdead", "ha.cf(5): initdead is at least twice deadtime", BY_DARK)
-def initdead(original: Original, _budget: float) -> Iterator[Finding]:
+def initdead(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """At a start the peer has less time than later."""
-    told = [(first, dead) for one in original.ha_cf if (first := _time(one, "initdead"))
+    told = [(first, dead) for one in config.ha_cf if (first := _time(one, "initdead"))
             and (dead := _time(one, "deadtime")) and first[0] < 2 * dead[0]]
     if told and told[0][0][0] >= told[0][1][0]:
         first, dead = told[0]
@@ -138,79 +138,79 @@ def initdead(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("heartbeat-not-fenced", "ha.cf(5): stonith, stonith_host", BY_SPLIT)
-def not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
+def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that can't make each other safe."""
-    shared = [words for one in original.haresources for _, words in one.lines
+    shared = [words for one in config.haresources for _, words in one.lines
               if any(word.startswith(("Filesystem::", "drbddisk::", "LVM::")) for word in words)]
-    for one in original.ha_cf[:1]:
+    for one in config.ha_cf[:1]:
         if not one.all("stonith") and not one.all("stonith_host"):
             mirrored = any(word.startswith("drbddisk::") for words in shared for word in words)
             what = ", and write each into its own half" if mirrored else ", and mount the same disk" if shared else ""
             yield at(one.source.at(1), text=f"no stonith: in a split both nodes run the services{what}")
-    lines = [one.at(line) for one in original.ha_cf for line, _ in one.all("stonith_host")]
-    shot = {name: _fenced_by(original, name) for name in original.members}
+    lines = [one.at(line) for one in config.ha_cf for line, _ in one.all("stonith_host")]
+    shot = {name: _fenced_by(config, name) for name in config.members}
     # a name that one file has alone is told
-    known = set.intersection(*({name for _, words in one.all("node") for name in words} for one in original.ha_cf)) \
-        if original.ha_cf else set()
-    left = [name for name in shot if lines and name in known - misspelt(original).keys() and not any(
+    known = set.intersection(*({name for _, words in one.all("node") for name in words} for one in config.ha_cf)) \
+        if config.ha_cf else set()
+    left = [name for name in shot if lines and name in known - misspelt(config).keys() and not any(
         told is None or name.split(".")[0] in told for other, told in shot.items() if other != name)]
     # who is no node fences nobody, and is told
-    if left and next(FINDINGS["node-misspelt"](original, _budget), None) is None:
+    if left and next(FINDINGS["node-misspelt"](config, _budget), None) is None:
         yield at(*lines, text=f"nobody else fences {' and '.join(sorted(left))}: when it is lost, its services are "
                               "started while they may run there")
 
 
-def _fenced_by(original: Original, name: str) -> set[str] | None:
+def _fenced_by(config: SourceConfig, name: str) -> set[str] | None:
     """Whom the node ``name`` can fence; None for everybody, or where nobody knows. Only external plugins have who is
     fenced as their first word; each node may have lines of its own."""
-    own = next((one for one in original.ha_cf if one.node == name), None)
-    told = [words for one in ([own] if own else original.ha_cf) for _, words in one.all("stonith_host")
+    own = next((one for one in config.ha_cf if one.node == name), None)
+    told = [words for one in ([own] if own else config.ha_cf) for _, words in one.all("stonith_host")
             if words and words[0].lower() in (name.lower(), "*")]
-    if any(one.all("stonith") for one in original.ha_cf) or (not told and own is None) or any(
+    if any(one.all("stonith") for one in config.ha_cf) or (not told and own is None) or any(
             len(words) < 3 or not words[1].startswith("external/") for words in told):
         return None
     found = {name.split(".")[0] for words in told for name in words[2].split(",")}
     # of others than IPMI the first word may be a list, or another thing
     is_sure = all(words[1] == "external/ipmi" for words in told)
-    return found if is_sure or found & {one.split(".")[0] for one in original.members} else None
+    return found if is_sure or found & {one.split(".")[0] for one in config.members} else None
 
 
 @rule("heartbeat-deaf", "ha.cf(5): ucast names the other node's address", BY_LINK)
-def deaf(original: Original, _budget: float) -> Iterator[Finding]:
+def deaf(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heartbeats that are sent to one node by both."""
-    for one in original.ha_cf:
+    for one in config.ha_cf:
         if not any(one.all(word) for word in ("ucast", "bcast", "mcast", "udp", "serial", "ucast6", "mcast6")):
             yield at(one.at(one.lines[0][0]), text="no ucast, bcast or mcast: nothing carries heartbeats, and "
                                                    "heartbeat does not start")
     told: dict[str, list[tuple[str, set[str]]]] = {}
-    for one in original.ha_cf if len(original.ha_cf) == len(original.members) > 1 else ():
+    for one in config.ha_cf if len(config.ha_cf) == len(config.members) > 1 else ():
         lines = [(line, words) for line, words in one.all("ucast") if len(words) > 1]
         for device in sorted({words[0] for _, words in lines}):
             told.setdefault(device, []).append((
                 next(one.at(line) for line, words in lines if words[0] == device),
                 {words[1] for _, words in lines if words[0] == device}))
     for device, ends in told.items():
-        if len(ends) == len(original.ha_cf) and all(one == ends[0][1] and len(one) == 1 for _, one in ends):
+        if len(ends) == len(config.ha_cf) and all(one == ends[0][1] and len(one) == 1 for _, one in ends):
             yield at(*(place for place, _ in ends),
                      text=f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the "
                           "other hears nothing on this link")
 
 
 @rule("heartbeat-other-group", "ha.cf(5), mcast: group and port are the same on all nodes", BY_LINK)
-def other_group(original: Original, _budget: float) -> Iterator[Finding]:
+def other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heartbeats that are sent to a group in which the other node is not."""
-    told = [(one.at(line), words[1:3]) for one in original.ha_cf for line, words in one.all("mcast")]
+    told = [(one.at(line), words[1:3]) for one in config.ha_cf for line, words in one.all("mcast")]
     alone = [(place, group) for place, group in told if sum(other == group for _, other in told) == 1]
-    if len(original.ha_cf) > 1 and len(alone) == 2:
+    if len(config.ha_cf) > 1 and len(alone) == 2:
         yield at(*(place for place, _ in reversed(alone)),
                  text=f"mcast {' '.join(alone[1][1])} here and {' '.join(alone[0][1])} there: the nodes do not hear "
                       "each other on this link")
 
 
 @rule("heartbeat-toy", "the plugin's own description: for tests only", "no scenario: here it is external/ipmi")
-def toys(original: Original, _budget: float) -> Iterator[Finding]:
+def toys(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """STONITH that switches nothing, or asks a person."""
-    for one in original.ha_cf:
+    for one in config.ha_cf:
         for word, place in (("stonith_host", 1), ("stonith", 0)):
             for line, words in one.all(word):
                 if words[place:place + 1] and words[place] in TOYS:
@@ -218,9 +218,9 @@ def toys(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("heartbeat-auth", "authkeys(5): crc is no authentication", BY_LINK)
-def authentication(original: Original, _budget: float) -> Iterator[Finding]:
+def authentication(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Anybody may speak for a node."""
-    for one in original.authkeys:
+    for one in config.authkeys:
         for line, words in one.lines:
             if len(words) == 2 and words[1] in ("md5", "sha1") and words[0].isdigit():
                 yield at(one.at(line), text=f"{words[1]} without a key: heartbeat does not start")
@@ -229,11 +229,11 @@ def authentication(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-not-fenced", "Red Hat, Cluster Administration (RHEL 6), Fencing: a fence method for each node", BY_SPLIT)
-def cman_not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
+def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node of cman's that nobody can fence: fenced waits for ever, or an administrator lies to it."""
-    if original.cluster_conf is None:
+    if config.cluster_conf is None:
         return
-    source, root = original.cluster_conf
+    source, root = config.cluster_conf
     agents = {one.get("name"): one.get("agent") for one in root.walk() if one.tag == "fencedevice"}
     missing = [one for one in root.walk() if one.tag == "clusternode" and not any(
         agents.get(device.get("name"), "") not in ("", "fence_manual") for device in one.walk()
@@ -247,11 +247,11 @@ def cman_not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-no-delay", "Red Hat, Cluster Administration (RHEL 6), two-node clusters: delay of a fence device", BY_SPLIT)
-def cman_no_delay(original: Original, _budget: float) -> Iterator[Finding]:
+def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes of cman, and nobody who waits: they shoot each other."""
-    if original.cluster_conf is None:
+    if config.cluster_conf is None:
         return
-    source, root = original.cluster_conf
+    source, root = config.cluster_conf
     members = [one for one in root.walk() if one.tag == "clusternode"]
     toys_ = {one.get("name") for one in root.walk() if one.get("agent") == "fence_manual"}
     devices = [one for one in root.walk() if one.tag in ("device", "fencedevice") and one.get("name") not in toys_]
@@ -271,9 +271,9 @@ def cman_no_delay(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("cman-supplies-apart", "Red Hat, Cluster Administration (RHEL 6), dual power supplies: all outlets off, then all "
       "on", BY_NOTHING)
-def cman_supplies(original: Original, _budget: float) -> Iterator[Finding]:
+def cman_supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Outlets of one node that are switched in turn: it is never off, and fenced believes that it was."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     agents = {one.get("name"): one for one in root.walk() if one.tag == "fencedevice"} if root else {}
     for method in (one for one in root.walk() if one.tag == "method") if root else ():
         outlets: dict[tuple[str, str], list[Element]] = {}
@@ -296,9 +296,9 @@ def _switches(device: Element, unit: Element) -> str:
 
 
 @rule("cman-clean-start", "fenced(8): clean_start is for who is certain that all nodes are down", BY_SPLIT)
-def cman_clean_start(original: Original, _budget: float) -> Iterator[Finding]:
+def cman_clean_start(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes that were never seen are taken for dead."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root else ():
         if one.tag == "fence_daemon" and one.get("clean_start") == "1":
             yield at(source.at(one.line), text="clean_start is on: at a start a node that nobody has seen is not "
@@ -306,11 +306,11 @@ def cman_clean_start(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-unknown-domain", "Red Hat, Cluster Administration (RHEL 6), failover domains", BY_NOTHING)
-def cman_unknown_domain(original: Original, _budget: float) -> Iterator[Finding]:
+def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service whose failover domain is called otherwise."""
-    if original.cluster_conf is None:
+    if config.cluster_conf is None:
         return
-    source, root = original.cluster_conf
+    source, root = config.cluster_conf
     domains = {one.get("name"): one for one in root.walk() if one.tag == "failoverdomain"}
     for one in root.walk():
         if one.tag in ("service", "vm") and one.get("domain") and one.get("domain") not in domains:
@@ -326,12 +326,12 @@ def cman_unknown_domain(original: Original, _budget: float) -> Iterator[Finding]
 
 
 @rule("cman-one-node", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", BY_LOSS)
-def cman_one_node(original: Original, _budget: float) -> Iterator[Finding]:
+def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that only one node may run. Each node with one of its own kind is meant so."""
-    source, root = original.cluster_conf or (None, None)
-    if root is None or len(original.members) < 2:
+    source, root = config.cluster_conf or (None, None)
+    if root is None or len(config.members) < 2:
         return
-    fit = {one.get("name"): {node.get("name") for node in one.all("failoverdomainnode")} & set(original.members)
+    fit = {one.get("name"): {node.get("name") for node in one.all("failoverdomainnode")} & set(config.members)
            for one in root.walk() if one.tag == "failoverdomain" and one.get("restricted") == "1"}
     alone = [one for one in root.walk() if one.tag in ("service", "vm") and len(fit.get(one.get("domain"), "??")) < 2]
     kinds = {id(one): sorted(part.tag for part in one.walk()) for one in alone}
@@ -339,7 +339,7 @@ def cman_one_node(original: Original, _budget: float) -> Iterator[Finding]:
         where = fit[one.get("domain")]
         if not any(kinds[id(one)] == kinds[id(other)] and fit[other.get("domain")] != where for other in alone):
             strange = [node for domain in root.walk() if domain.get("name") == one.get("domain")
-                       for node in domain.all("failoverdomainnode") if node.get("name") not in original.members]
+                       for node in domain.all("failoverdomainnode") if node.get("name") not in config.members]
             domain = [block for block in root.walk() if block.tag == "failoverdomain" and block.get("name") == one.get(
                 "domain")]
             yield at(*(source.at(node.line) for node in (*strange, one, *domain)),

@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_MOVE, BY_TAKEOVER, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_MOVE, BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 from fenceline.config.lint.bonds import ANY_ROLE, is_local, is_storage
 from fenceline.config.lint.needs import needs
 
 
 @cib_rule("operation-twice", "Pacemaker Explained, resource operations: one of a name and interval", BY_TAKEOVER)
-def twice(original: Original, _budget: float) -> Iterator[Finding]:
+def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two monitors of one interval: one of them is never run. Those of two roles have a rule of their own."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         seen: dict[tuple[str, float, str], str] = {}
         for op in one.operations:
             key = op.name, op.interval, op.role.lower()
@@ -25,9 +25,9 @@ def twice(original: Original, _budget: float) -> Iterator[Finding]:
             seen.setdefault(key, op.place)
 
 
-def _needed(original: Original) -> set[tuple[str, str]]:
+def _needed(config: SourceConfig) -> set[tuple[str, str]]:
     """{(unit, the unit that it needs on its node)}: by paths and devices, and by orders after what is local."""
-    cib = original.cib
+    cib = config.cib
     found = {(one.unit, other.unit) for one, other in needs(cib)}
     for told in cib.constraints("rsc_order"):
         if told.get("kind", "Mandatory").lower() == "mandatory" and told.get("score", "INFINITY") != "0":
@@ -36,10 +36,10 @@ def _needed(original: Original) -> set[tuple[str, str]]:
 
 
 @cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", BY_TAKEOVER)
-def apart(original: Original, _budget: float) -> Iterator[Finding]:
+def apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A minus too many: what needs a disk may never be where that is."""
-    cib = original.cib
-    needed = _needed(original)
+    cib = config.cib
+    needed = _needed(config)
     for told in cib.constraints("rsc_colocation"):
         if points(told.get("score", "INFINITY")) < 0 and told.get("with-rsc-role").lower() not in (
                 "slave", "unpromoted"):
@@ -50,9 +50,9 @@ def apart(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", BY_TAKEOVER)
-def other_way(original: Original, _budget: float) -> Iterator[Finding]:
+def other_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The replica is promoted where its service already is, be it up to date there or not."""
-    cib = original.cib
+    cib = config.cib
     pairs = {pair for told in cib.constraints("rsc_colocation") for pair in cib.ties(told)}
     for told in cib.constraints("rsc_colocation"):
         mine, its = cib.unit_of(told.get("rsc")), cib.unit_of(told.get("with-rsc"))
@@ -65,9 +65,9 @@ def other_way(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", BY_TAKEOVER)
-def follows(original: Original, _budget: float) -> Iterator[Finding]:
+def follows(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that is to be where a single resource is: it runs on that one node."""
-    cib = original.cib
+    cib = config.cib
     for told in cib.constraints("rsc_colocation"):
         is_firm = points(told.get("score", "INFINITY")) >= INFINITY and told.get("rsc-role").lower() in ANY_ROLE
         for mine, its in cib.ties(told) if is_firm else ():
@@ -78,9 +78,9 @@ def follows(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", BY_MOVE)
-def one_way(original: Original, _budget: float) -> Iterator[Finding]:
+def one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Started in order, and stopped in any: the disk goes first."""
-    cib = original.cib
+    cib = config.cib
     orders = cib.constraints("rsc_order")
     stops = {(cib.unit_of(one.get("first")), cib.unit_of(one.get("then"))) for one in orders
              if {"stop", "demote"} & {one.get("first-action"), one.get("then-action")}}
@@ -96,9 +96,9 @@ def one_way(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", BY_TAKEOVER)
-def no_action(original: Original, _budget: float) -> Iterator[Finding]:
+def no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """``order o ms:promote fs``: the promotion of what is never promoted waits, and its start does not."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.constraints("rsc_order"):
         action, then = one.get("first-action").lower(), cib.unit_of(one.get("then"))
         if action in ("promote", "demote") and then in cib.units and not one.get("then-action") and not \
@@ -111,9 +111,9 @@ def no_action(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("order-against-colocation", "Pacemaker Explained, constraints: who depends on another starts later",
           BY_TAKEOVER)
-def against(original: Original, _budget: float) -> Iterator[Finding]:
+def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that waits for what is placed by it."""
-    cib = original.cib
+    cib = config.cib
     placed = {pair for one in cib.constraints("rsc_colocation") if points(one.get("score", "INFINITY")) > 0
               for pair in cib.ties(one)}
     needed = {(one.unit, other.unit) for one, other in needs(cib)}

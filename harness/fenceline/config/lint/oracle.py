@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import beside
 
 
 @cib_rule("listener-of-another", "ocf_heartbeat_oralsnr(7): sid, home, listener; Oracle Net: listener.ora", BY_LOSS)
-def another(original: Original, _budget: float) -> Iterator[Finding]:
+def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A listener that knows nothing of the database beside it."""
-    cib = original.cib
+    cib = config.cib
     databases = [one for one in cib.resources if one.type == "oracle"]
     for one in (one for one in cib.resources if one.type == "oralsnr"):
         mine = [other for other in databases if other.unit in beside(cib, one)]
@@ -33,7 +33,7 @@ def another(original: Original, _budget: float) -> Iterator[Finding]:
                 yield at(stays.parameters["home"][1], text=f"{stays.id}: home={stays.value('home')} is on no disk that "
                                                            "moves with it, as the other's is: the other node has "
                                                            "something else there, or nothing")
-        for file in (file for file in original.own if re.search(r"^SID_LIST_|\(DESCRIPTION", file.source.text, re.M)):
+        for file in (file for file in config.own if re.search(r"^SID_LIST_|\(DESCRIPTION", file.source.text, re.M)):
             lines = list(enumerate(file.source.text.splitlines(), 1))
             named = [match[1] for _, line in lines if (match := re.match(r"(\w+)\s*=", line))]
             told = one.value("listener", "LISTENER")

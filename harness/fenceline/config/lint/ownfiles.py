@@ -9,9 +9,9 @@ from pathlib import PurePosixPath
 
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_MOVE, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_MOVE, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
 from fenceline.config.convert.source import Source
 from fenceline.config.lint.addresses import own_addresses
@@ -46,11 +46,11 @@ def _plain(value: str) -> str:
 
 
 @cib_rule("agent-and-file-differ", "the agent's metadata; the daemon's own file", BY_KILL)
-def differ(original: Original, _budget: float) -> Iterator[Finding]:
+def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that looks for the daemon elsewhere than its own file puts it."""
-    files = [read_ini(one) for one in original.own if not _OTHERS.search(one.base)]
+    files = [read_ini(one) for one in config.own if not _OTHERS.search(one.base)]
     for agents, parameter, usual, sections, word, why in _SAME:
-        mine = [one for one in original.cib.resources if one.type in agents and one.kind == "ocf"]
+        mine = [one for one in config.cib.resources if one.type in agents and one.kind == "ocf"]
         told = [found for one in files for (section, name), found in one.told.items()
                 if name.replace("_", "-") == word and sections.fullmatch(section)]
         for one in mine if len(mine) <= len(told) else ():
@@ -61,15 +61,15 @@ def differ(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("config-of-another", "the agent's metadata: the daemon's configuration file", BY_LOSS)
-def other_file(original: Original, _budget: float) -> Iterator[Finding]:
+def other_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that starts its daemon with another file than the one that is there."""
-    told = [(one, word) for one in original.cib.resources for word in _FILES
+    told = [(one, word) for one in config.cib.resources for word in _FILES
             if one.kind == "ocf" and one.type != "VirtualDomain" and one.value(word).startswith("/")]
     named = {one.value(word) for one, word in told}
-    there = {path: file for file in original.own if (path := file.on_node) and path not in named}
+    there = {path: file for file in config.own if (path := file.on_node) and path not in named}
     for one, word in told:
         path = PurePosixPath(one.value(word))
-        if any(file.on_node == str(path) for file in original.own):
+        if any(file.on_node == str(path) for file in config.own):
             continue
         same = [other for other in there if PurePosixPath(other).name == path.name] or [
             other for other in there if PurePosixPath(other).parent == path.parent
@@ -114,11 +114,11 @@ def _shut(source: Source, begun: int, lines: list[str]) -> str:
     return "" if not told or any(_LOCAL.search(line) for _, line in told) else told[0][0]
 
 
-def apache(original: Original) -> Web:
+def apache(config: SourceConfig) -> Web:
     """What Apache's files say, as far as they were handed over."""
     web = Web({}, [], [], any(re.search(r"^\s*Listen\s", one.source.text, re.M) and {
-        one.base, PurePosixPath(one.on_node or "").name} & set(_MAIN) for one in original.own))
-    for one in original.own:
+        one.base, PurePosixPath(one.on_node or "").name} & set(_MAIN) for one in config.own))
+    for one in config.own:
         host, page, begun = 0, "", 0
         lines = [line.partition("#")[0] for line in one.source.text.splitlines()]
         for number, line in enumerate(lines, 1):
@@ -139,10 +139,10 @@ def apache(original: Original) -> Web:
     return web
 
 
-def nginx(original: Original) -> Web:
+def nginx(config: SourceConfig) -> Web:
     """What nginx's files say."""
-    web = Web({}, [], [], any(re.search(r"^\s*http\s*\{", one.source.text, re.M) for one in original.own))
-    for one in original.own:
+    web = Web({}, [], [], any(re.search(r"^\s*http\s*\{", one.source.text, re.M) for one in config.own))
+    for one in config.own:
         text = one.source.text
         if not re.search(r"^\s*server\s*\{", text, re.MULTILINE):
             continue
@@ -155,16 +155,16 @@ def nginx(original: Original) -> Web:
     return web
 
 
-def tomcat(original: Original) -> Web:
+def tomcat(config: SourceConfig) -> Web:
     """What the server.xml of Tomcat says."""
-    found = [(int(match[1]), one.source.at(one.source.line_of(match.start()))) for one in original.own
+    found = [(int(match[1]), one.source.at(one.source.line_of(match.start()))) for one in config.own
              for match in re.finditer(r"<Connector\s[^>]*\bport=\"(\d+)\"", one.source.text)]
     return Web(dict(found), [], [], bool(found))
 
 
-def squid(original: Original) -> Web:
+def squid(config: SourceConfig) -> Web:
     """What squid.conf says."""
-    found = [(int(match[1]), source.at(number)) for source, number, line in lines(original.own)
+    found = [(int(match[1]), source.at(number)) for source, number, line in lines(config.own)
              if (match := re.match(r"\s*https?_port\s+(?:\S+:)?(\d{1,5})\b", line))]
     return Web(dict(found), [], [], bool(found))
 
@@ -183,12 +183,12 @@ def _asked(one: Primitive) -> Iterator[tuple[str, str, int, str]]:
 
 
 @cib_rule("page-not-there", "ocf_heartbeat_apache(7), nginx, tomcat: statusurl, port", BY_KILL)
-def page(original: Original, _budget: float) -> Iterator[Finding]:
+def page(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor that asks for a page which the server's own files don't have: it runs, and is taken for dead."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         if one.type not in _SERVERS or one.kind != "ocf":
             continue
-        web = _SERVERS[one.type][0](original)
+        web = _SERVERS[one.type][0](config)
         listens = " ".join(map(str, sorted(web.ports)))
         word = "squid_port" if one.type == "Squid" else "port"
         if one.value(word).isdigit() and web.is_whole and web.ports and int(one.value(word)) not in web.ports:
@@ -196,7 +196,7 @@ def page(original: Original, _budget: float) -> Iterator[Finding]:
                      text=f"{one.id}: {word} is {one.value(word)}, and the server listens on {listens}: {_ASKS}")
         for word, host, port, path in _asked(one):
             place = one.parameters.get(word, ("", one.place))[1]
-            if host.lower() in original.known_nodes | own_addresses(original):
+            if host.lower() in config.known_nodes | own_addresses(config):
                 yield at(place, text=f"{one.id}: {word} asks {host}, wherever it runs: on the other node it is taken "
                                      "for dead")
                 continue
@@ -218,9 +218,9 @@ def page(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("host-without-port", "Apache HTTP Server, mod_core: Listen, VirtualHost", BY_MOVE)
-def host(original: Original, _budget: float) -> Iterator[Finding]:
+def host(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual host on a port on which nobody listens."""
-    web = apache(original)
+    web = apache(config)
     for port, place in web.hosts if web.is_whole and web.ports else ():
         if port not in web.ports:
             yield at(place, *web.ports.values(), text=f"a host on port {port}, and the server listens on "

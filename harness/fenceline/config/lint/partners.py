@@ -6,16 +6,16 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import is_true, points
 from fenceline.config.lint.addresses import beside, network, own_addresses
 
 
 @cib_rule("partners-differ", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", BY_LOSS)
-def differ(original: Original, _budget: float) -> Iterator[Finding]:
+def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The instance of a database that is looked at is another one, a unit is of another target."""
-    hana = [one for one in original.cib.resources if re.match("SAPHana", one.type) and one.value("SID")]
+    hana = [one for one in config.cib.resources if re.match("SAPHana", one.type) and one.value("SID")]
     for one in hana:
         first = next(other for other in hana if other.value("SID") == one.value("SID"))
         if one.value("InstanceNumber") != first.value("InstanceNumber") and "InstanceNumber" in one.parameters:
@@ -30,12 +30,12 @@ def differ(original: Original, _budget: float) -> Iterator[Finding]:
                                                     "nothing of its own, and is never promoted")
     units = {one.unit for one in hana}
     looks = {one.unit for one in hana if one.type.startswith("SAPHanaTopology")}
-    for told in original.cib.constraints("rsc_order"):
-        if any(then in looks and first in units - looks for then, first in original.cib.ties(told)):
-            yield at(original.cib.at(told), text=f"{told.get('id')}: SAPHanaTopology starts after the database, which "
+    for told in config.cib.constraints("rsc_order"):
+        if any(then in looks and first in units - looks for then, first in config.cib.ties(told)):
+            yield at(config.cib.at(told), text=f"{told.get('id')}: SAPHanaTopology starts after the database, which "
                                                  "goes by what it finds out: the order is the wrong way round")
-    targets = {one.value("iqn"): one for one in original.cib.resources if one.type == "iSCSITarget"}
-    for one in original.cib.resources:
+    targets = {one.value("iqn"): one for one in config.cib.resources if one.type == "iSCSITarget"}
+    for one in config.cib.resources:
         name, profile = one.value("InstanceName"), one.value("START_PROFILE").rpartition("/")[2]
         if profile and name and profile.removeprefix("START_").partition("_")[2] != name.partition("_")[2]:
             yield at(one.parameters["START_PROFILE"][1],
@@ -43,14 +43,14 @@ def differ(original: Original, _budget: float) -> Iterator[Finding]:
                           "profile")
         # /usr/sap/QAS/ASCS00 of the instance QAS_ASCS00_host
         folder = f"/usr/sap/{'/'.join(name.split('_')[:2])}"
-        mine = [part for part in original.cib.units.get(one.unit, ()) if part is not one and re.fullmatch(
+        mine = [part for part in config.cib.units.get(one.unit, ()) if part is not one and re.fullmatch(
             r"/usr/sap/\w{3}/\w+", part.value("directory").rstrip("/"))]
         if one.type == "SAPInstance" and mine and name.count("_") > 1 and folder not in {
                 part.value("directory").rstrip("/") for part in mine}:
             yield at(mine[0].parameters["directory"][1], one.place,
                      text=f"{one.id} is the instance {name}, whose folder is {folder}, and {mine[0].id} is mounted on "
                           f"{mine[0].value('directory')}: it does not start")
-        disk = re.search(r"-iscsi-(.+)-lun-\d", " ".join(part.value("device") for part in original.cib.units.get(
+        disk = re.search(r"-iscsi-(.+)-lun-\d", " ".join(part.value("device") for part in config.cib.units.get(
             one.unit, ()))) if one.type == "iscsi" else None
         if disk and one.value("target") and one.value("target") != disk[1]:
             yield at(one.parameters["target"][1], text=f"{one.id} logs in at {one.value('target')}, and the disk that "
@@ -66,16 +66,16 @@ def differ(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("port-stays-blocked", "ocf_heartbeat_portblock(7): action, and the order in a group", BY_LOSS)
-def blocked(original: Original, _budget: float) -> Iterator[Finding]:
+def blocked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A port that is shut first, and never opened."""
-    doors = [one for one in original.cib.resources if one.type == "portblock"]
+    doors = [one for one in config.cib.resources if one.type == "portblock"]
     for index, one in enumerate(doors):
         if one.value("action") != "block":
             continue
         opens = [other for other in doors if other.value("action") == "unblock" and other.unit == one.unit]
         words = "ip", "portno", "protocol"
         same = [other for other in opens if all(other.value(word) == one.value(word) for word in words)]
-        if one.above and not any(other in doors[index:] for other in same if _is_after(original, one, other)):
+        if one.above and not any(other in doors[index:] for other in same if _is_after(config, one, other)):
             why = "is opened before it is shut" if same else "is opened by nobody" if not opens else \
                 f"is not what {opens[0].id} opens"
             yield at(one.place, *(other.place for other in same or opens),
@@ -83,15 +83,15 @@ def blocked(original: Original, _budget: float) -> Iterator[Finding]:
                           "clients stay shut out")
 
 
-def _is_after(original: Original, one: Primitive, other: Primitive) -> bool:
-    names = [part.id for part in original.cib.units[one.unit]]
+def _is_after(config: SourceConfig, one: Primitive, other: Primitive) -> bool:
+    names = [part.id for part in config.cib.units[one.unit]]
     return names.index(other.id) > names.index(one.id)
 
 
 @cib_rule("probe-elsewhere", "ocf_heartbeat_azure-lb(7): it is where the address is", BY_LOSS)
-def probe(original: Original, _budget: float) -> Iterator[Finding]:
+def probe(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What tells a load balancer where the service is, and may be on another node."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.resources:
         near = beside(cib, one)
         if one.type in ("azure-lb", "gcp-ilb") and not any(other.unit in near for other in cib.resources
@@ -101,13 +101,13 @@ def probe(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("address-not-led-to", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", BY_LOSS)
-def not_led(original: Original, _budget: float) -> Iterator[Finding]:
+def not_led(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address in a cloud to which its network leads nobody."""
-    cib = original.cib
+    cib = config.cib
     probed = {unit for one in cib.resources if one.type == "azure-lb" for unit in beside(cib, one)}
     if not any(one.type == "IPaddr2" and one.unit in probed for one in cib.resources):
         probed = set()  # what is where none is has a rule of its own
-    own = {network(one) for one in own_addresses(original)} - {""}
+    own = {network(one) for one in own_addresses(config)} - {""}
     for one in cib.resources:
         if one.type == "IPaddr2" and probed and one.cloned is None and not beside(cib, one) & probed:
             yield at(one.place, text=f"no azure-lb is where {one.id} is, as beside the other address: the load "
@@ -118,10 +118,10 @@ def not_led(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("number-twice", "the agents' metadata: lun, port", BY_LOSS)
-def number_twice(original: Original, _budget: float) -> Iterator[Finding]:
+def number_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two units of one number in a target, two services behind one port of the load balancer's probe."""
     seen: dict[tuple[str, ...], Primitive] = {}
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         key = {"iSCSILogicalUnit": (one.value("target_iqn"), one.value("lun")),
                "azure-lb": ("", one.value("port"))}.get(one.type)
         first = seen.setdefault((one.type, *key), one) if key and key[1] else one
@@ -133,9 +133,9 @@ def number_twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("ers-beside-ascs", "SAP, enqueue replication: it runs on another node", BY_LOSS)
-def replication(original: Original, _budget: float) -> Iterator[Finding]:
+def replication(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The copy of the locks dies with the original."""
-    cib = original.cib
+    cib = config.cib
     instances = [one for one in cib.resources if one.type == "SAPInstance"]
     copies = {one.unit for one in instances if is_true(one.parameters, "IS_ERS", False)}
     others = {one.unit for one in instances} - copies

@@ -8,9 +8,9 @@ from difflib import get_close_matches
 
 from fenceline.config.adopt.advice import STORAGE
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, cib_rule
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.volumes import volume_of
 from fenceline.config.lint.addresses import DATABASES, beside, floating, listens_on
@@ -51,18 +51,18 @@ def _mounts(cib: Cib, one: Primitive) -> list[str]:
     return found if len(set(found)) == len(found) else []  # one of them is wrong already
 
 
-def data(original: Original) -> Iterator[tuple[Primitive, str, str, str]]:
+def data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
     """(resource, the word that says it, folder, place) of all that is said of where data is."""
-    resources = [one for one in original.cib.resources if one.cloned is None]
+    resources = [one for one in config.cib.resources if one.cloned is None]
     for one in resources:
         word = _FOLDERS.get(one.type, "datadir")  # as others' own agents mostly call it
         if one.value(word).startswith("/"):
             yield one, word, one.value(word), one.parameters[word][1]
         volumes = re.findall(r"(?:-v|--volume)[= ](/(?!etc|usr|lib|dev|sys|proc|run|var/run|tmp)[^:\s]+):",
                              one.value("run_opts"))
-        if volumes and not any(is_under(volume, mount) for volume in volumes for mount in _mounts(original.cib, one)):
+        if volumes and not any(is_under(volume, mount) for volume in volumes for mount in _mounts(config.cib, one)):
             yield one, "run_opts", volumes[0], one.parameters["run_opts"][1]
-    for source, number, line in lines(original.own):
+    for source, number, line in lines(config.own):
         match = next(((word, found[1], kind) for word, kind in _WORDS.items() if (found := re.match(
             rf"\s*(?:<Host\b.*\s)?{word.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)", line, re.I))),
                      None)
@@ -73,15 +73,15 @@ def data(original: Original) -> Iterator[tuple[Primitive, str, str, str]]:
 
 @cib_rule("not-on-its-disk", "the agent's metadata, the database's manual: what moves is on the disk that moves",
           BY_LOSS)
-def not_on_disk(original: Original, _budget: float) -> Iterator[Finding]:
+def not_on_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A folder on the node's own disk, where others beside it are on the shared one."""
-    for one, word, folder, place in data(original):
-        mounts = _mounts(original.cib, one)
+    for one, word, folder, place in data(config):
+        mounts = _mounts(config.cib, one)
         if not mounts:
-            disk = _disk_apart(original.cib, one, folder)
+            disk = _disk_apart(config.cib, one, folder)
             # what an agent itself is told has a rule of its own
             if disk is not None and place not in {its for _, its in one.parameters.values()}:
-                yield at(*(original.cib.at(outer) for outer in one.above[:1]), one.place, place, disk.place,
+                yield at(*(config.cib.at(outer) for outer in one.above[:1]), one.place, place, disk.place,
                          text=f"{one.id}: {word}={folder} is on {disk.id}, and nothing binds the two: on another node "
                               "there is nothing")
             continue
@@ -90,7 +90,7 @@ def not_on_disk(original: Original, _budget: float) -> Iterator[Finding]:
         if one.type == "exportfs" and (one.value("fsid") in ("0", "root")
                                        or any(is_under(mount, folder) for mount in mounts)):
             continue  # the root of NFSv4's exports is on each node
-        near = [other.parameters["directory"][1] for other in original.cib.resources if other.type == "Filesystem"
+        near = [other.parameters["directory"][1] for other in config.cib.resources if other.type == "Filesystem"
                 and get_close_matches(folder, [other.value("directory")], 1, 0.9)]
         yield at(place, *near, text=f"{one.id}: {word}={folder} is on no file system that moves with it "
                              f"({', '.join(mounts)}): the other node has something else there, or nothing")
@@ -104,22 +104,22 @@ def _disk_apart(cib: Cib, one: Primitive, folder: str) -> Primitive | None:
     return disks[0] if disks and not is_bound else None
 
 
-def _unit_data(original: Original) -> Iterator[tuple[Primitive, str, str, str]]:
+def _unit_data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
     """As ``data``: the folders that the file of a unit names."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         name = f"{one.type.removesuffix('.service')}.service"
-        for source, number, line in lines(file for file in original.own if file.base == name):
+        for source, number, line in lines(file for file in config.own if file.base == name):
             match = re.match(r"(WorkingDirectory|ExecStart|EnvironmentFile|RequiresMountsFor)=[-@+!]*(/\S+)", line)
             if match:
                 yield one, match[1], match[2], source.at(number)
 
 
 @cib_rule("starts-before-its-disk", "Pacemaker Explained, groups: started in the order in which they stand", BY_LOSS)
-def too_early(original: Original, _budget: float) -> Iterator[Finding]:
+def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service whose files are on a disk that its group mounts after it."""
-    cib, told = original.cib, set()
+    cib, told = config.cib, set()
     known = {(one.id, other.id) for one, other in needs(cib)}  # by its own parameters: that order is told
-    for one, word, folder, place in (*data(original), *_unit_data(original)):
+    for one, word, folder, place in (*data(config), *_unit_data(config)):
         members = cib.units.get(one.unit, [])
         later = [other for other in members[members.index(one):] if other.type == "Filesystem"
                  and len(other.value("directory")) > 1 and is_under(folder, other.value("directory"))]
@@ -131,18 +131,18 @@ def too_early(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", BY_LOSS)
-def pages(original: Original, _budget: float) -> Iterator[Finding]:
+def pages(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A web server that has a disk for itself, and nothing of what it serves on it."""
-    for one in original.cib.resources:
-        mounts = _mounts(original.cib, one) if _WEB.fullmatch(one.type.removesuffix(".service")) else []
-        near = beside(original.cib, one)
-        if not mounts or any(other.type not in (*STORAGE, *NO_SERVICE) for other in original.cib.resources
+    for one in config.cib.resources:
+        mounts = _mounts(config.cib, one) if _WEB.fullmatch(one.type.removesuffix(".service")) else []
+        near = beside(config.cib, one)
+        if not mounts or any(other.type not in (*STORAGE, *NO_SERVICE) for other in config.cib.resources
                              if other.unit in near and other is not one):
             continue  # others may need the disk
         told = [(file.source.at(file.source.line_of(match.start(1))), match[1])
-                for file in original.own for match in _ROOT.finditer(file.source.text)]
+                for file in config.own for match in _ROOT.finditer(file.source.text)]
         # who may see a folder, and where its log is, is not what is served
-        used = "\n".join(line for _, _, line in lines(original.own) if not _ABOUT.match(line))
+        used = "\n".join(line for _, _, line in lines(config.own) if not _ABOUT.match(line))
         if told and not any(re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", used) for mount in mounts):
             yield at(*(place for place, _ in told),
                      text=f"{one.id} serves {' and '.join(dict.fromkeys(path for _, path in told))}, and its disk is "
@@ -150,13 +150,13 @@ def pages(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", BY_LOSS)
-def at_another(original: Original, _budget: float) -> Iterator[Finding]:
+def at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A daemon that has its files on one service's disk, and listens on the address of another."""
-    cib, there = original.cib, floating(original.cib)
+    cib, there = config.cib, floating(config.cib)
     mounts = [one for one in cib.resources if one.type == "Filesystem" and len(one.value("directory")) > 1]
-    told_of = {place.rpartition(":")[0] for rule in (pages, not_on_disk) for one in rule(original, _budget)
+    told_of = {place.rpartition(":")[0] for rule in (pages, not_on_disk) for one in rule(config, _budget)
                for place in one.places}
-    for file in (one for one in original.own if len(there) > 1 and one.name not in told_of):
+    for file in (one for one in config.own if len(there) > 1 and one.name not in told_of):
         text = file.source.text
         used = [one for one in mounts if re.search(
             rf"(?<![\w.-]){re.escape(one.value('directory').rstrip('/'))}(?![\w.-])", text)]
@@ -177,11 +177,11 @@ def may_meet(cib: Cib, one: Primitive, other: Primitive) -> bool:
 
 @cib_rule("lock-not-shared", "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
           BY_LOSS)
-def not_shared(original: Original, _budget: float) -> Iterator[Finding]:
+def not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lock by which the nodes agree, on each node's own disk."""
-    shared = [one.value("directory") for one in original.cib.resources
+    shared = [one.value("directory") for one in config.cib.resources
               if one.type == "Filesystem" and one.cloned is not None and one.value("directory")]
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         lock = one.value("ctdb_recovery_lock")
         if one.type == "CTDB" and lock.startswith("/") and shared and not any(is_under(lock, to) for to in shared):
             yield at(one.parameters["ctdb_recovery_lock"][1],
@@ -190,11 +190,11 @@ def not_shared(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", BY_LOSS)
-def twice(original: Original, _budget: float) -> Iterator[Finding]:
+def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems in one folder hide each other; two exports of one fsid are one for their clients."""
     for type_, word, what in (("Filesystem", "directory", "are mounted on"), ("exportfs", "fsid", "have the fsid")):
         seen: dict[str, Primitive] = {}
-        for one in original.cib.resources:
+        for one in config.cib.resources:
             value = one.value(word).rstrip("/")
             if one.type != type_ or not value:
                 continue
@@ -202,7 +202,7 @@ def twice(original: Original, _budget: float) -> Iterator[Finding]:
             # an export for other clients, a cluster's file system in two services
             its = "directory" if type_ == "exportfs" else "device"
             same = first.value(its) == one.value(its)
-            if first is not one and not same and may_meet(original.cib, one, first):
+            if first is not one and not same and may_meet(config.cib, one, first):
                 ends = "the later one hides the first" if type_ == "Filesystem" else \
                     "clients take one for the other after a failover"
                 yield at(one.parameters[word][1], first.parameters[word][1],
@@ -215,9 +215,9 @@ def _volume(one: Primitive) -> tuple[str, str]:
 
 
 @cib_rule("volume-not-active", "ocf_heartbeat_LVM-activate(7): vgname, lvname", BY_LOSS)
-def not_active(original: Original, _budget: float) -> Iterator[Finding]:
+def not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A volume beside others that the cluster activates, which nobody does for it."""
-    cib = original.cib
+    cib = config.cib
     groups = [one for one in cib.resources if one.type == "LVM-activate"]
     known = {one.value("vgname") for one in groups}
     used = {_volume(one)[0] for one in cib.resources}
@@ -238,10 +238,10 @@ def not_active(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", BY_LOSS)
-def by_turn(original: Original, _budget: float) -> Iterator[Finding]:
+def by_turn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that comes when iSCSI logs in, and is called by the order in which disks come."""
-    for one in original.cib.resources:
-        device, beside_ = one.value("device"), original.cib.units[one.unit]
+    for one in config.cib.resources:
+        device, beside_ = one.value("device"), config.cib.units[one.unit]
         if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in beside_):
             yield at(one.parameters["device"][1],
                      text=f"{one.id}: {device}: a disk of iSCSI gets such a name in the order in which disks are "
@@ -249,9 +249,9 @@ def by_turn(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", BY_LOSS)
-def other_group(original: Original, _budget: float) -> Iterator[Finding]:
+def other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A volume group that nothing uses, beside a disk of one that nothing activates."""
-    cib = original.cib
+    cib = config.cib
     groups = {one.value("vgname") or one.value("volgrpname"): one for one in cib.resources
               if one.type in ("LVM", "LVM-activate")}
     for name, one in groups.items():

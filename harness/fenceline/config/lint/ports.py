@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
 from fenceline.config.lint.paths import may_meet
 
@@ -28,12 +28,12 @@ _ANY = ("", "*", "0.0.0.0", None)
 
 
 @cib_rule("port-twice", "bind(2): EADDRINUSE", BY_LOSS)
-def twice(original: Original, _budget: float) -> Iterator[Finding]:
+def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two services of one node on one port, or one that wants it twice."""
     found = []
     for who, files, has, listens in _LISTENERS:
-        mine = [one for one in original.cib.resources if re.fullmatch(who, one.type.removesuffix(".service"))]
-        for file in original.own if len(mine) == 1 else ():
+        mine = [one for one in config.cib.resources if re.fullmatch(who, one.type.removesuffix(".service"))]
+        for file in config.own if len(mine) == 1 else ():
             # a client's part says where it asks
             text = re.sub(r"(?ms)^\[(?:client|mysql)\b.*?(?=^\[|\Z)", lambda match: "\n" * match[0].count("\n"),
                           file.source.text)
@@ -44,7 +44,7 @@ def twice(original: Original, _budget: float) -> Iterator[Finding]:
     for (one, here, port, place), (other, there, its, where) in combinations(found, 2):
         is_same = here == there or here in _ANY or there in _ANY
         # hosts of one server share a port, and nodes have a file each
-        if port == its and is_same and (may_meet(original.cib, one, other) if one is not other else (
+        if port == its and is_same and (may_meet(config.cib, one, other) if one is not other else (
                 one.type.startswith("tomcat") and place.rpartition(":")[0] == where.rpartition(":")[0])):
             yield at(where, place, text=f"{other.id} and {one.id} both listen on port {port}: on one node the second "
                                         "of them does not start" if one is not other else
@@ -52,9 +52,9 @@ def twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", BY_MOVE)
-def empty(original: Original, _budget: float) -> Iterator[Finding]:
+def empty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A range that ends before it begins, and an FTP server that waits for an inetd."""
-    for file in original.own:
+    for file in config.own:
         told = read_ini(file).told
         for (section, word), (value, place) in told.items():
             most, there = told.get((section, word.replace("min", "max", 1)), ("", ""))
@@ -63,6 +63,6 @@ def empty(original: Original, _budget: float) -> Iterator[Finding]:
                 yield at(place, there, text=f"{word} is {value}, and the most is {most}: there is no port between them")
         value, place = told.get(("", "listen"), ("", ""))
         if "vsftpd" in file.base and value.upper() == "NO" and told.get(("", "listen_ipv6"), ("", ""))[
-                0].upper() != "YES" and not any("inetd" in one.name for one in original.own):
+                0].upper() != "YES" and not any("inetd" in one.name for one in config.own):
             yield at(place, text="listen is off, also for IPv6: vsftpd ends at once, as it is to be started by an "
                                  "inetd")

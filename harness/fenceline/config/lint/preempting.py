@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_RETURN, Finding, at, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_RETURN, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.keepalived import instances
 
 
 @rule("nopreempt-of-the-lower", "keepalived.conf(5): nopreempt is for the one of the higher priority", BY_RETURN)
-def lower(original: Original, _budget: float) -> Iterator[Finding]:
+def lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """nopreempt where it means nothing, and not where it would."""
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         best = max(told, key=lambda one: one.priority)
         waits = [one for one in told if one.block.last("nopreempt")]
         if any("weight" in one.file.source.text for one in told):

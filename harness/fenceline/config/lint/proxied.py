@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import STORAGE
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import beside, own_addresses
 from fenceline.config.lint.needs import NO_SERVICE
 
@@ -29,19 +29,19 @@ _USUAL = {"gitea": 3000, "forgejo": 3000, "grafana-server": 3000, "jenkins": 808
           "mattermost": 8065, "tomcat": 8080, "tomcat8": 8080, "tomcat9": 8080, "tomcat10": 8080, "kibana": 5601}
 
 
-def _behind(original: Original) -> list[Primitive]:
+def _behind(config: SourceConfig) -> list[Primitive]:
     """The services that a proxy may ask."""
-    return [one for one in original.cib.resources if one.type not in (*STORAGE, *NO_SERVICE)
+    return [one for one in config.cib.resources if one.type not in (*STORAGE, *NO_SERVICE)
             and not _PROXIES.fullmatch(one.type.removesuffix(".service"))]
 
 
 @cib_rule("proxied-to-one-node", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", BY_LOSS)
-def to_one_node(original: Original, _budget: float) -> Iterator[Finding]:
+def to_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks one node for what moves with it."""
-    own, behind = own_addresses(original), _behind(original)
-    proxies = [one for one in original.cib.resources if _PROXIES.fullmatch(one.type.removesuffix(".service"))]
-    moves = {unit for one in proxies if one.cloned is None for unit in beside(original.cib, one)}
-    asked = [(match[1], source.at(number)) for source, number, line in lines(original.own)
+    own, behind = own_addresses(config), _behind(config)
+    proxies = [one for one in config.cib.resources if _PROXIES.fullmatch(one.type.removesuffix(".service"))]
+    moves = {unit for one in proxies if one.cloned is None for unit in beside(config.cib, one)}
+    asked = [(match[1], source.at(number)) for source, number, line in lines(config.own)
              if line.lstrip()[:1] not in ("#", ";") and (match := _AWAY.match(line)) and match[1] in own]
     if len({address for address, _ in asked}) == 1 and behind and all(one.unit in moves for one in behind):
         yield at(*(place for _, place in asked),
@@ -50,18 +50,18 @@ def to_one_node(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("proxied-to-nobody", "nginx: proxy_pass; Apache HTTP Server: ProxyPass", BY_KILL)
-def to_nobody(original: Original, _budget: float) -> Iterator[Finding]:
+def to_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks at a port where nobody listens, beside a service that nobody asks."""
     asked: dict[int, str] = {}
     listens: dict[int, tuple[str, str]] = {}
-    for source, number, line in lines(original.own):
+    for source, number, line in lines(config.own):
         text = "" if line.lstrip()[:1] in ("#", ";") else line
         if match := _ASKS.match(text):
             asked.setdefault(int(match[1]), source.at(number))
             continue
         for port in _LISTENS.findall(text):
             listens.setdefault(int(port), (source.at(number), source.name))
-    behind = _behind(original)
+    behind = _behind(config)
     lost = {port: place for port, place in asked.items() if port not in listens}
     if len(lost) != 1 or len(behind) != 1:
         return  # which of them is meant, nobody knows
@@ -70,7 +70,7 @@ def to_nobody(original: Original, _budget: float) -> Iterator[Finding]:
     asks = {source_place.rpartition(":")[0] for source_place in asked.values()}
     there = {its: at_ for its, (at_, file) in listens.items() if its not in asked and file not in asks
              and re.search(re.escape(re.sub(r"[\d.]+$", "", name)), file + "".join(
-                 one.on_node or "" for one in original.own if one.name == file))}
+                 one.on_node or "" for one in config.own if one.name == file))}
     usual = _USUAL.get(name, port)
     if there:
         yield at(place, *there.values(), text=f"nobody listens on port {port}: {behind[0].id} does on "
@@ -80,10 +80,10 @@ def to_nobody(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxied-to-unknown", "nginx: upstream, proxy_pass: host not found in upstream", BY_LOSS)
-def to_unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def to_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A name a letter away from the group of servers that is meant: nginx does not start."""
-    known = {match[1] for _, _, line in lines(original.own) if (match := re.match(r"\s*upstream\s+([\w.-]+)", line))}
-    for source, number, line in lines(original.own if known else ()):
+    known = {match[1] for _, _, line in lines(config.own) if (match := re.match(r"\s*upstream\s+([\w.-]+)", line))}
+    for source, number, line in lines(config.own if known else ()):
         match = re.search(r"\b(?:proxy|fastcgi|uwsgi|grpc)_pass\s+(?:\w+://)?([\w.-]+)", line.partition("#")[0])
         near = nearly(match[1], known) if match else ""
         if near:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DEATH, Finding, at, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_DEATH, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.haproxy import NO_HTTP, Section, sections
 
 #: Patroni's pages that only the one which takes writes answers with 200; the root is the first of them.
@@ -23,9 +23,9 @@ def _pages(one: Section) -> list[tuple[str, str]]:
 
 
 @rule("proxy-check-of-no-http", "HAProxy, Configuration Manual: option httpchk; server, port", BY_DEATH)
-def of_no_http(original: Original, _budget: float) -> Iterator[Finding]:
+def of_no_http(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A page that is asked of a database: all its servers are taken for dead."""
-    for one in (one for file in sections(original) for one in file):
+    for one in (one for file in sections(config) for one in file):
         usual = {word for _, words in one.inherits("default-server") for word in words}
         if one.mode != "tcp" or not one.inherits("option", "httpchk") or "port" in usual or any(
                 "port" in words for _, words in one.all("http-check", "connect")) or any(
@@ -40,9 +40,9 @@ def of_no_http(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("proxy-writes-to-replicas", "Patroni, REST API: GET /primary", BY_DEATH)
-def to_replicas(original: Original, _budget: float) -> Iterator[Finding]:
+def to_replicas(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Servers of Patroni's that are all asked whether they live, and nobody which of them takes writes."""
-    for file in sections(original):
+    for file in sections(config):
         asked = [(one, place, page) for one in file if any("8008" in words for word in ("server", "default-server")
                                                            for _, words in one.inherits(word))
                  for place, page in _pages(one)]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, BY_NOTHING, BY_SPLIT, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import File, Original, nodes_of
+from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, BY_NOTHING, BY_SPLIT, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import File, SourceConfig, nodes_of
 from fenceline.config.adopt.plainfiles import Told
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.draft import Draft
@@ -27,9 +27,9 @@ def votes(corosync: File) -> int:
 
 
 @rule("wait-for-all", "votequorum(5), wait_for_all", BY_SPLIT)
-def wait_for_all(original: Original, _budget: float) -> Iterator[Finding]:
+def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that boots alone has quorum, and shoots the other."""
-    corosync = original.corosync
+    corosync = config.corosync
     told = corosync.last("quorum", "wait_for_all") if corosync else None
     # cman has no such word: there it is so by nature
     if told is not None and "wait_for_all" in corosync.source.text and told.value == "0" and _number(
@@ -40,27 +40,27 @@ def wait_for_all(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("two-node", "votequorum(5), two_node", BY_LOSS)
-def two_node(original: Original, _budget: float) -> Iterator[Finding]:
+def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """two_node where it does not belong, or missing."""
-    corosync = original.corosync
+    corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
-    policy_ = original.option("no-quorum-policy")
-    if corosync and not nodes and original.cib and len(original.members) == 2 and not any(corosync.root.all("quorum")) \
+    policy_ = config.option("no-quorum-policy")
+    if corosync and not nodes and config.cib and len(config.members) == 2 and not any(corosync.root.all("quorum")) \
             and any(corosync.root.all("service")) and (policy_ is None or policy_.value == "stop"):
-        yield at(policy_.place if policy_ else original.cib.source.at(1),
+        yield at(policy_.place if policy_ else config.cib.source.at(1),
                  text="two nodes of Corosync 1, whose votes Pacemaker counts itself, and no-quorum-policy is stop: "
                       "when one is lost, the other has no quorum, and stops its services")
     if not nodes:
         return
     told = corosync.last("quorum", "two_node")
-    if _number(told) == 1 and (len(nodes) != 2 or original.has_device):
-        why = "a quorum device" if original.has_device else f"{len(nodes)} nodes"
+    if _number(told) == 1 and (len(nodes) != 2 or config.has_device):
+        why = "a quorum device" if config.has_device else f"{len(nodes)} nodes"
         yield at(told.place, text=f"two_node with {why}: it is for two nodes that nobody decides between")
     elif _number(told) == 1 and policy_ is not None and policy_.value.lower() == "ignore":
         yield at(policy_.place, told.place, remark=True,
                  text="no-quorum-policy=ignore with two_node: one of two nodes has quorum as it is, but for one that "
                       "boots and has not seen the other yet: that one shoots it now, and starts the services")
-    elif _number(told) != 1 and len(nodes) == 2 and not original.has_device and votes(
+    elif _number(told) != 1 and len(nodes) == 2 and not config.has_device and votes(
             corosync) == 2 and corosync.last("quorum", "provider"):
         block = next(corosync.root.all("quorum"))
         ignored = policy_ if policy_ is not None and policy_.value.lower() == "ignore" else None
@@ -82,12 +82,12 @@ def two_node(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("last-man-standing", "Red Hat, Configuring and managing high availability clusters: last_man_standing needs "
       "wait_for_all", BY_SPLIT)
-def last_man(original: Original, _budget: float) -> Iterator[Finding]:
+def last_man(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The votes become fewer with the nodes, and a part that starts alone begins with few."""
-    corosync = original.corosync
+    corosync = config.corosync
     told = {word: corosync.last("quorum", word) if corosync else None
             for word in ("last_man_standing", "wait_for_all", "auto_tie_breaker", "two_node")}
-    if _number(told["last_man_standing"]) == 1 and not original.has_device and not any(
+    if _number(told["last_man_standing"]) == 1 and not config.has_device and not any(
             _number(told[word]) == 1 for word in ("wait_for_all", "auto_tie_breaker", "two_node")):
         yield at(told["last_man_standing"].place,
                  text="last_man_standing without wait_for_all: nodes that were left out, and start again without the "
@@ -95,9 +95,9 @@ def last_man(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("expected-votes", "votequorum(5), cman(5): expected_votes", "any node loses its power")
-def expected_votes(original: Original, _budget: float) -> Iterator[Finding]:
+def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """More votes are waited for than there are."""
-    corosync = original.corosync
+    corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
     told = corosync.last("quorum", "expected_votes") if corosync else None
     expected = _number(told)
@@ -107,10 +107,10 @@ def expected_votes(original: Original, _budget: float) -> Iterator[Finding]:
         yield at(told.place, device.place,
                  text=f"expected_votes is {expected}, the quorum device's {device.value} among them: fewer than two "
                       "are left for the nodes, and Corosync does not start")
-    elif expected is not None and nodes and (device or not original.has_device) and expected != there:
+    elif expected is not None and nodes and (device or not config.has_device) and expected != there:
         yield at(told.place, text=_expected(expected, there))
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         members = [one for one in root.walk() if one.tag == "clusternode"]
         there = sum(int(one.get("votes", "1")) if one.get("votes", "1").isdigit() else 1 for one in members)
         disk = next((one for one in root.walk() if one.tag == "quorumd"), None)
@@ -135,11 +135,11 @@ def _expected(expected: int, votes: int) -> str:
 
 
 @rule("cman-two-node", "cman(5), two_node", BY_LOSS)
-def cman_two_node(original: Original, _budget: float) -> Iterator[Finding]:
+def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """two_node of cman where it does not belong, or missing."""
-    if original.cluster_conf is None:
+    if config.cluster_conf is None:
         return
-    source, root = original.cluster_conf
+    source, root = config.cluster_conf
     members = [one for one in root.walk() if one.tag == "clusternode"]
     cman = next(root.all("cman"), None)
     has = cman is not None and cman.get("two_node") == "1"
@@ -155,9 +155,9 @@ def cman_two_node(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", BY_SPLIT)
-def never_votes(original: Original, _budget: float) -> Iterator[Finding]:
+def never_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heuristics that can't reach the score that a node needs."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in root.all("quorumd") if root else ():
         scores = [part.get("score", "1") for part in one.all("heuristic")]
         least = one.get("min_score")
@@ -167,11 +167,11 @@ def never_votes(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("quorum-disk-slower", "qdisk(5), Quorum Disk Timings", BY_SPLIT)
-def quorum_disk(original: Original, _budget: float) -> Iterator[Finding]:
+def quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman gives a node up before its quorum disk has decided."""
-    if original.cluster_conf is None:
+    if config.cluster_conf is None:
         return
-    source, root = original.cluster_conf
+    source, root = config.cluster_conf
     totem = next(root.all("totem"), None)
     token = totem.get("token") if totem else ""
     whole = (int(token) if token.isdigit() else 10_000) / 1000
@@ -191,15 +191,15 @@ def quorum_disk(original: Original, _budget: float) -> Iterator[Finding]:
 
 @cib_rule("no-quorum-policy", "Pacemaker Explained, cluster options: no-quorum-policy",
           f"{BY_SPLIT}, or most nodes lose their power")
-def policy(original: Original, _budget: float) -> Iterator[Finding]:
+def policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """``ignore`` where there is a majority; ``stop`` where locks can't be let go."""
-    told = original.option("no-quorum-policy")
+    told = config.option("no-quorum-policy")
     value = told.value.lower() if told else "stop"
-    if value == "ignore" and (len(original.members) > 2 or original.has_device):
-        yield at(told.place, text=f"no-quorum-policy=ignore with {len(original.members)} nodes: a node that is cut off "
+    if value == "ignore" and (len(config.members) > 2 or config.has_device):
+        yield at(told.place, text=f"no-quorum-policy=ignore with {len(config.members)} nodes: a node that is cut off "
                                   "goes on as if it had quorum, shoots the others and starts their services")
-    locks = [one for one in original.cib.resources if one.type in ("controld", "o2cb")]
-    if told is None and "no-quorum-policy" in misspelt(original) or told and value not in VALUES["no-quorum-policy"]:
+    locks = [one for one in config.cib.resources if one.type in ("controld", "o2cb")]
+    if told is None and "no-quorum-policy" in misspelt(config) or told and value not in VALUES["no-quorum-policy"]:
         return  # that it is misspelt is said
     if value in ("stop", "suicide", "fence") and locks:
         place = told.place if told else locks[0].place
@@ -209,9 +209,9 @@ def policy(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("one-link", "corosync.conf(5), nodelist: ring1_addr", BY_LINK)
-def one_link(original: Original, _budget: float) -> Iterator[Finding]:
+def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One cable or switch is a split."""
-    corosync = original.corosync
+    corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
     if len(nodes) > 1 and not any(one.name.startswith("ring1_addr") for node in nodes for one in node.body or ()):
         yield at(*(corosync.at(one) for one in nodes), remark=True,
@@ -219,32 +219,32 @@ def one_link(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("corosync-differs", "corosync.conf(5): the same on all nodes", BY_NOTHING)
-def differs(original: Original, _budget: float) -> Iterator[Finding]:
+def differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes with different configurations."""
-    for other in original.other_corosync:
-        if _said(other) == _said(original.corosync):
+    for other in config.other_corosync:
+        if _said(other) == _said(config.corosync):
             continue
-        first = original.corosync.source.text.splitlines()
+        first = config.corosync.source.text.splitlines()
         lines = other.source.text.splitlines()
         number = next((index for index, (one, two) in enumerate(zip(first, lines, strict=False), 1)
                        if one != two and "bindnetaddr" not in one), min(len(first), len(lines)) + 1)
-        yield at(other.source.at(min(number, max(1, len(lines)))), original.corosync.source.at(min(number, len(first))),
-                 text=f"{other.source.name} and {original.corosync.source.name} differ")
+        yield at(other.source.at(min(number, max(1, len(lines)))), config.corosync.source.at(min(number, len(first))),
+                 text=f"{other.source.name} and {config.corosync.source.name} differ")
 
 
 @rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", BY_NOTHING)
-def setup_differs(original: Original, _budget: float) -> Iterator[Finding]:
+def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A script whose nodes are at other addresses than those of the corosync.conf beside it."""
-    scripts = [one for one in original.files if one.kind == "pcs" and original.corosync is not None
-               and one.source is not original.corosync.source]
+    scripts = [one for one in config.files if one.kind == "pcs" and config.corosync is not None
+               and one.source is not config.corosync.source]
     for one in scripts:
         _, setup = read_pcs(Draft("x", "x"), one.source)
-        mine, its = (_by_name(root) for root in (original.corosync.root, setup)) if setup else ({}, {})
+        mine, its = (_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
         for name in mine.keys() & its.keys():
             here, there = (_told_addresses(told[name]) for told in (mine, its))
             if here and there and here != there:
                 strange = next((inner for inner in mine[name].body if inner.value in here - there), mine[name])
-                yield at(original.corosync.at(strange), one.source.at(its[name].line),
+                yield at(config.corosync.at(strange), one.source.at(its[name].line),
                          text=f"{name} is at {', '.join(sorted(here - there)) or 'fewer addresses'} here, and at "
                               f"{', '.join(sorted(there - here)) or 'fewer'} where the cluster is set up")
 
@@ -268,14 +268,14 @@ def _said(file: File) -> list[object]:
 
 
 @rule("consensus", "corosync.conf(5): token, consensus", BY_SPLIT)
-def consensus(original: Original, _budget: float) -> Iterator[Finding]:
+def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """consensus shorter than 1.2 x token."""
-    corosync = original.corosync
+    corosync = config.corosync
     told = corosync.last("totem", "consensus") if corosync else None
     token = _number(corosync.last("totem", "token")) if corosync else None
     value = _number(told)
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         for one in root.all("totem"):
             mine, its = one.get("consensus"), one.get("token", "10000")
             if mine.isdigit() and its.isdigit() and int(mine) < 1.2 * int(its):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_SPLIT, Finding, at, rule
-from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.finding import BY_LOSS, BY_SPLIT, Diagnostic, at, rule
+from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 from fenceline.config.lint.checks import ADDRESS
@@ -22,17 +22,17 @@ def _told(block: Directive, name: str) -> Directive | None:
     return block.last(name, f"{name}:")
 
 
-def _devices(original: Original) -> Iterator[Directive]:
+def _devices(config: SourceConfig) -> Iterator[Directive]:
     """The device's section; what it says of its model is there."""
-    for block in original.corosync.root.all("quorum") if original.corosync else ():
+    for block in config.corosync.root.all("quorum") if config.corosync else ():
         yield from (one for one in block.all("device") if one.body is not None and _told(one, "model"))
 
 
 @rule("quorum-device-refuses", f"{_MAN}: model, host, tls", BY_SPLIT)
-def refuses(original: Original, _budget: float) -> Iterator[Finding]:
+def refuses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that never starts: its vote is missing."""
-    for device in _devices(original):
-        corosync, model = original.corosync, _told(device, "model")
+    for device in _devices(config):
+        corosync, model = config.corosync, _told(device, "model")
         if model.value != "net":
             yield at(corosync.at(model), text=f"there is no model {model.value}, but net: corosync-qdevice does not "
                                               "start")
@@ -47,24 +47,24 @@ def refuses(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("quorum-device-uneven", f"{_MAN}, model net algorithms: ffsplit is for an even number of nodes", BY_LOSS)
-def uneven(original: Original, _budget: float) -> Iterator[Finding]:
+def uneven(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One more vote, that more are needed for."""
-    nodes = nodes_of(original.corosync) if original.corosync else []
-    for device in _devices(original):
+    nodes = nodes_of(config.corosync) if config.corosync else []
+    for device in _devices(config):
         how = next((told for net in device.all("net") if (told := _told(net, "algorithm"))), None)
         if len(nodes) % 2 and len(nodes) > 1 and (how is None or how.value == "ffsplit"):
             most = len(nodes) // 2 + 1
-            yield at(original.corosync.at(how or device),
+            yield at(config.corosync.at(how or device),
                      text=f"ffsplit with {len(nodes)} nodes: without the device {most} of them have quorum, with it "
                           f"{most} have it only while the device answers; lms is for an uneven number")
 
 
 @rule("heuristics-say-nothing", f"{_MAN}, quorum.device.heuristics: mode, exec_NAME, timeout", BY_SPLIT)
-def heuristics(original: Original, _budget: float) -> Iterator[Finding]:
+def heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Commands that are never run, that always fail or never, or that are not waited for."""
-    corosync = original.corosync
-    moved, own = floating_anywhere(original), own_addresses(original)
-    for device, block in ((one, inner) for one in _devices(original) for inner in one.all("heuristics")):
+    corosync = config.corosync
+    moved, own = floating_anywhere(config), own_addresses(config)
+    for device, block in ((one, inner) for one in _devices(config) for inner in one.all("heuristics")):
         mode = _told(block, "mode")
         commands = [one for one in block.body or () if one.name.startswith("exec_")]
         if mode is not None and mode.value not in _VALUES["mode"]:

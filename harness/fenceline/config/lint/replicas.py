@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import is_true
 from fenceline.config.lint.addresses import floating, network, own_addresses
 from fenceline.config.lint.paths import is_under
@@ -22,9 +22,9 @@ _ONE_WRITER = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "db2", "SAPHana"
 
 
 @cib_rule("replicas-not-told", "the agent's metadata: notify=true, node_list", BY_LOSS)
-def not_told(original: Original, _budget: float) -> Iterator[Finding]:
+def not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Replicas that never hear who was promoted, or of a node that is none."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.resources:
         if one.cloned is None or not cib.is_promotable(one.cloned.get("id")) or one.type not in _NOTIFIED:
             continue
@@ -36,18 +36,18 @@ def not_told(original: Original, _budget: float) -> Iterator[Finding]:
                      text=f"{one.id}: rep_mode is none, as it is by default: each node has a database of its own, and "
                           "none is promoted")
         told = [name for name in re.split(r"[\s,]+", one.value("node_list")) if name]
-        strange = [name for name in told if name not in original.members]
-        missing = [name for name in original.members if name not in told]
+        strange = [name for name in told if name not in config.members]
+        missing = [name for name in config.members if name not in told]
         if strange or (told and missing):
             yield at(one.parameters["node_list"][1],
-                     text=f"{one.id}: node_list is {' '.join(told)}, and the nodes are {' '.join(original.members)}: "
+                     text=f"{one.id}: node_list is {' '.join(told)}, and the nodes are {' '.join(config.members)}: "
                           "who is not in it never becomes a replica")
 
 
 @cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", BY_LOSS)
-def several(original: Original, _budget: float) -> Iterator[Finding]:
+def several(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases that are written to, of a kind of which all others follow one."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.resources:
         meta = cib.meta_of(one.cloned) if one.cloned is not None and one.type in _ONE_WRITER else {}
         most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
@@ -57,44 +57,44 @@ def several(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("galera-not-whole", "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted", BY_LOSS)
-def galera(original: Original, _budget: float) -> Iterator[Finding]:
+def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Galera cluster of which one node alone is a database."""
-    cib = original.cib
+    cib = config.cib
     for one in (one for one in cib.resources if one.type == "galera" and one.cloned is not None):
         meta = cib.meta_of(one.cloned)
         most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(one.cloned))
-        if most.isdigit() and int(most) < min(3, len(original.members)):
-            yield at(place, text=f"{one.cloned.get('id')} is promoted on {most} of {len(original.members)} nodes: in "
+        if most.isdigit() and int(most) < min(3, len(config.members)):
+            yield at(place, text=f"{one.cloned.get('id')} is promoted on {most} of {len(config.members)} nodes: in "
                                  "Galera only promoted instances are members: the other nodes have no copy")
         told = [(one.value("wsrep_cluster_address"), one.parameters.get("wsrep_cluster_address", ("", ""))[1])]
-        told += [(match[1], source.at(number)) for source, number, line in lines(original.own)
+        told += [(match[1], source.at(number)) for source, number, line in lines(config.own)
                  if (match := re.match(r"""\s*wsrep_cluster_address\s*=\s*["']?([^"'\s]+)""", line))]
         for text, place in told:
             named = [name.partition(":")[0] for name in re.split(r"[,\s]+", re.sub(r"^gcomm://", "", text)) if name]
-            strange = [name for name in named if name not in original.members]
-            missing = [name for name in original.members if name not in named]
+            strange = [name for name in named if name not in config.members]
+            missing = [name for name in config.members if name not in named]
             if strange and len(strange) < len(named):
                 yield at(place, text=f"{one.id}: {', '.join(strange)} is no node of the cluster "
-                                     f"({', '.join(original.members)}): who looks for a copy there never starts")
+                                     f"({', '.join(config.members)}): who looks for a copy there never starts")
             elif missing and named and not strange:
                 yield at(place, text=f"{one.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent does "
                                      "not know where to begin after all were down")
 
 
 @cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", BY_LOSS)
-def of_two(original: Original, _budget: float) -> Iterator[Finding]:
+def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases of which the one that is left has no majority."""
-    helped = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", one.source.text) for one in original.files)
-    for one in original.cib.resources if len(original.members) == 2 and not helped else ():
+    helped = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", one.source.text) for one in config.files)
+    for one in config.cib.resources if len(config.members) == 2 and not helped else ():
         if one.type == "galera" and one.cloned is not None and not is_true(one.parameters, "two_node_mode", False):
             yield at(one.place, text=f"{one.id}: of two nodes the one that is left has no majority, and Galera takes "
                                      "no writes there: it needs two_node_mode, or an arbitrator (garbd)")
 
 
-def replicated(original: Original) -> list[Primitive]:
+def replicated(config: SourceConfig) -> list[Primitive]:
     """The instances of PostgreSQL that an agent promotes."""
-    return [one for one in original.cib.resources if one.type in ("pgsql", "pgsqlms") and one.cloned is not None
-            and original.cib.is_promotable(one.cloned.get("id"))]
+    return [one for one in config.cib.resources if one.type in ("pgsql", "pgsqlms") and one.cloned is not None
+            and config.cib.is_promotable(one.cloned.get("id"))]
 
 
 def _upstream(line: str) -> dict[str, str]:
@@ -104,12 +104,12 @@ def _upstream(line: str) -> dict[str, str]:
 
 
 @cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", BY_LOSS)
-def follows_nobody(original: Original, _budget: float) -> Iterator[Finding]:
+def follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that asks one node, not the address that is where the promoted one is, or that can't follow at all."""
-    databases, there = replicated(original), floating(original.cib)
-    own = own_addresses(original)
+    databases, there = replicated(config), floating(config.cib)
+    own = own_addresses(config)
     off = {"wal_level": ("minimal",), "hot_standby": ("off", "false", "no", "0"), "max_wal_senders": ("0",)}
-    for file in original.own if databases else ():
+    for file in config.own if databases else ():
         text = file.source.text
         port = re.search(r"^\s*port\s*=\s*(\d+)", text, re.MULTILINE)
         for number, line in enumerate(text.splitlines(), 1):
@@ -129,31 +129,31 @@ def follows_nobody(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", BY_LOSS)
-def called_otherwise(original: Original, _budget: float) -> Iterator[Finding]:
+def called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that is called as another node: the agent gives the wrong one its score."""
-    if not any(one.type == "pgsqlms" for one in replicated(original)):
+    if not any(one.type == "pgsqlms" for one in replicated(config)):
         return
     seen: dict[str, str] = {}
-    for source, number, line in lines(original.own):
+    for source, number, line in lines(config.own):
         told = _upstream(line)
         name, place = told.get("application_name", ""), source.at(number)
         if told and not name:
             yield at(place, text="primary_conninfo has no application_name: PAF wants the node's name there, and does "
                                  "not start the database without")
-        if name and (name not in original.members or name in seen):
+        if name and (name not in config.members or name in seen):
             yield at(place, *([seen[name]] if name in seen else []),
                      text=f"the replica calls itself {name}, " + (
-                         "as another one does" if name in seen else f"and the nodes {' '.join(original.members)}")
+                         "as another one does" if name in seen else f"and the nodes {' '.join(config.members)}")
                           + ": PAF looks for each node's name, and never promotes who has none")
         elif name:
             seen[name] = place
 
 
 @cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", BY_LOSS)
-def allows_less(original: Original, _budget: float) -> Iterator[Finding]:
+def allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that may have less of something than the one that it follows."""
     seen: dict[str, dict[int, str]] = {}
-    for source, number, line in lines(one for one in original.own if one.node and replicated(original)):
+    for source, number, line in lines(one for one in config.own if one.node and replicated(config)):
         match = re.match(r"\s*(max_(?:connections|worker_processes|wal_senders|prepared_transactions|"
                          r"locks_per_transaction))\s*=?\s*(\d+)", line)
         if match:
@@ -165,9 +165,9 @@ def allows_less(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", BY_DEATH)
-def not_one(original: Original, _budget: float) -> Iterator[Finding]:
+def not_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes that are told to be of different clusters."""
-    told = {match[1]: source.at(number) for source, number, line in lines(original.own)
+    told = {match[1]: source.at(number) for source, number, line in lines(config.own)
             if (match := re.match(r"""\s*wsrep[-_]cluster[-_]name\s*=\s*["']?([^"'\s#]+)""", line))}
     if len(told) > 1:
         yield at(*told.values(), text=f"wsrep_cluster_name is {' and '.join(told)}: the nodes do not join each other")
@@ -175,12 +175,12 @@ def not_one(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("galera-starts-alone", "MariaDB, Galera Cluster: wsrep_cluster_address", "all nodes lose their power, and one "
       "starts alone")
-def alone(original: Original, _budget: float) -> Iterator[Finding]:
+def alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that begins a cluster of its own whenever it starts, or does not look for one of the others."""
-    agent = original.cib is not None and any(one.type == "galera" for one in original.cib.resources)
-    servers = {match[1] for one in original.own for match in re.finditer(
+    agent = config.cib is not None and any(one.type == "galera" for one in config.cib.resources)
+    servers = {match[1] for one in config.own for match in re.finditer(
         r"^\s+server\s+\S+\s+([\w.-]+):3306\b", one.source.text, re.MULTILINE)}
-    told = [(source.at(number), match[1].strip("'\" ")) for source, number, line in lines(original.own)
+    told = [(source.at(number), match[1].strip("'\" ")) for source, number, line in lines(config.own)
             if (match := re.match(r"\s*wsrep[_-]cluster[_-]address\s*=\s*([^#]*)", line))]
     for place, text in told if not agent else ():
         names = {name.partition(":")[0] for name in text.removeprefix("gcomm://").partition("?")[0].split(",") if name}
@@ -192,21 +192,21 @@ def alone(original: Original, _budget: float) -> Iterator[Finding]:
                                  f"{' '.join(servers - names)} is not asked for: a node that starts may find nobody")
 
 
-def _is_one(original: Original) -> bool:
+def _is_one(config: SourceConfig) -> bool:
     """Whether the nodes' files are of one database, on a disk that moves."""
-    folders = [match[1] for _, _, line in lines(original.own)
+    folders = [match[1] for _, _, line in lines(config.own)
                if (match := re.match(r"""\s*datadir\s*=\s*["']?(/[^\s"'#]+)""", line))]
     return any(is_under(folder, mount) for folder in ("/var/lib/mysql", *folders)
-               for mount in mounted_folders(original))
+               for mount in mounted_folders(config))
 
 
 @rule("replicas-alike", "MySQL, Replication: server_id, auto_increment_offset", BY_LOSS)
-def alike(original: Original, _budget: float) -> Iterator[Finding]:
+def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases that copy each other, and have one number."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
-    if _is_one(original):
+    if _is_one(config):
         return
-    for one in (one for one in original.own if one.node):
+    for one in (one for one in config.own if one.node):
         for number, line in enumerate(one.source.text.splitlines(), 1):
             match = re.match(r"\s*(server[-_]id|auto[-_]increment[-_]offset)\s*=\s*(\d+)", line)
             if match is None:
@@ -217,12 +217,12 @@ def alike(original: Original, _budget: float) -> Iterator[Finding]:
                 what = "neither takes the other's records" if word == "server_id" else \
                     "both give new records the same numbers"
                 yield at(one.source.at(number), there, text=f"{word} is {value} on {one.node} and on {name}: {what}")
-    texts = {one.node: one for one in original.own if one.node and re.search(r"^\s*server[-_]id\s*=", one.source.text,
+    texts = {one.node: one for one in config.own if one.node and re.search(r"^\s*server[-_]id\s*=", one.source.text,
                                                                              re.MULTILINE)}
     logs = {name: re.search(r"^\s*log[-_]bin\b", one.source.text, re.MULTILINE) is not None
             for name, one in texts.items()}
-    promoted = original.cib is not None and any(one.type in ("mysql", "mariadb") and one.cloned is not None
-                                                for one in original.cib.resources)
+    promoted = config.cib is not None and any(one.type in ("mysql", "mariadb") and one.cloned is not None
+                                                for one in config.cib.resources)
     for name, has in logs.items():
         if not has and any(logs.values()) and (promoted or any(
                 "auto_increment_offset" in one.source.text.replace("-", "_") for one in texts.values())):
@@ -232,10 +232,10 @@ def alike(original: Original, _budget: float) -> Iterator[Finding]:
                                                          "there")
 
 
-def _told_mysql(original: Original) -> dict[str, dict[str, tuple[str, str]]]:
+def _told_mysql(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]]]:
     """{node: {word of my.cnf: (its value, its place)}} of the nodes whose server has a number for its replica."""
     found: dict[str, dict[str, tuple[str, str]]] = {}
-    for one in (one for one in original.own if one.node):
+    for one in (one for one in config.own if one.node):
         for source, number, line in lines([one]):
             if match := re.match(r"""\s*([a-z][\w-]*)\s*(?:=\s*["']?([^\s"'#]*).*)?$""", line, re.IGNORECASE):
                 found.setdefault(one.node, {})[match[1].lower().replace("-", "_")] = match[2] or "", source.at(number)
@@ -243,14 +243,14 @@ def _told_mysql(original: Original) -> dict[str, dict[str, tuple[str, str]]]:
 
 
 @rule("replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", BY_LOSS)
-def number_alike(original: Original, _budget: float) -> Iterator[Finding]:
+def number_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Databases that are all written to, and number their records as if they were alone."""
-    servers = _told_mysql(original)
+    servers = _told_mysql(config)
     words = {word for told in servers.values() for word in told}
     # who is read-only, or all but one of them, takes no records of its own; Galera and an agent see to it themselves
     alone = any(re.match("(super_)?read_only|wsrep_|group_replication", word) for word in words)
     numbers = {told["server_id"][0] for told in servers.values()}
-    if len(numbers) < 2 or alone or original.cib is not None or _is_one(original) or len(
+    if len(numbers) < 2 or alone or config.cib is not None or _is_one(config) or len(
             {"log_bin" in told for told in servers.values()}) > 1:
         return
     steps = {node: told.get("auto_increment_increment", ("1", told["server_id"][1])) for node, told in servers.items()}

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import LOCKS, SELDOM
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_KILL, BY_RETURN, BY_STANDBY, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_KILL, BY_RETURN, BY_STANDBY, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.scripts import least
 from fenceline.config.convert.advised import advised, looked_after
 from fenceline.config.convert.cibvalues import is_true, points, seconds
@@ -22,18 +22,18 @@ _HELPERS = ("MailTo", "anything", "Dummy", "ClusterMon", "ping", "pingd", "portb
             "SAPStartSrv")
 
 
-def _resources(original: Original) -> list[Primitive]:
-    return original.cib.resources if original.cib else []
+def _resources(config: SourceConfig) -> list[Primitive]:
+    return config.cib.resources if config.cib else []
 
 
 @rule("no-monitor", "Pacemaker Explained, resource operations: monitor", BY_KILL)
-def no_monitor(original: Original, _budget: float) -> Iterator[Finding]:
+def no_monitor(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that is never looked at."""
-    for one in _resources(original):
+    for one in _resources(config):
         if one.type in _HELPERS:
             continue
         told = one.ops("monitor")
-        promotes = one.cloned is not None and original.cib.is_promotable(one.cloned.get("id"))
+        promotes = one.cloned is not None and config.cib.is_promotable(one.cloned.get("id"))
         if not any(op.interval > 0 and (promotes or op.role.lower() in ("", "started")) for op in told):
             strange = next((op for op in one.operations if nearly(op.name, ("monitor",))), None) if not told else None
             role = next((op.role for op in told if op.interval > 0), "")
@@ -45,15 +45,15 @@ def no_monitor(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("promoted-not-monitored", "Pacemaker Explained, Monitoring Resources: each role has its own monitor", BY_KILL)
-def promoted(original: Original, _budget: float) -> Iterator[Finding]:
+def promoted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor without a role is not of the promoted instance; two of one interval are one."""
-    for one in _resources(original):
-        if one.cloned is None or not original.cib.is_promotable(one.cloned.get("id")):
+    for one in _resources(config):
+        if one.cloned is None or not config.cib.is_promotable(one.cloned.get("id")):
             continue
         told = [op for op in one.ops("monitor") if op.interval > 0]
         mine = [op for op in told if op.role.lower() in ("master", "promoted")]
         others = [op.interval for op in told if op not in mine]
-        if original.cib.by_pcs and advised(one.agent, "monitor") is None and [
+        if config.cib.by_pcs and advised(one.agent, "monitor") is None and [
                 (op.interval, op.timeout) for op in told] in ([(10, 20)], [(60, 20)]):
             continue  # nobody wrote it: pcs adds it where it does not know the agent; theirs takes what the agent says
         if told and not mine:
@@ -66,9 +66,9 @@ def promoted(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("slow-monitor", "Pacemaker Explained, resource operations: interval", BY_KILL)
-def slow_monitor(original: Original, budget: float) -> Iterator[Finding]:
+def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A monitor that comes later than the service may be away."""
-    for one in _resources(original):
+    for one in _resources(config):
         told = [op for op in one.ops("monitor") if op.interval > 0 and one.type not in _HELPERS]
         seldom = max(looked_after(one.kind, one.type).values())  # its agent's own advice is enough
         if told and min(op.interval for op in told) > max(budget, SELDOM.get(one.agent, seldom)):
@@ -78,9 +78,9 @@ def slow_monitor(original: Original, budget: float) -> Iterator[Finding]:
 
 
 @rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", BY_KILL)
-def ignored(original: Original, _budget: float) -> Iterator[Finding]:
+def ignored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A failure that is noticed, and nothing is done."""
-    for one in _resources(original):
+    for one in _resources(config):
         for op in one.operations:
             if op.on_fail == "ignore" and op.name in ("monitor", "start", "stop", "promote", "demote"):
                 yield at(op.fails_at, text=f"{one.id}: {op.name} with on-fail=ignore: what fails is left as it is, and "
@@ -94,23 +94,23 @@ def ignored(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("stop-blocks", "Pacemaker Explained, resource operations: on-fail of stop is fence where fencing is on",
       BY_STANDBY)
-def stop_blocks(original: Original, _budget: float) -> Iterator[Finding]:
+def stop_blocks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A stop that fails is not fenced."""
-    for one in _resources(original):
+    for one in _resources(config):
         for op in one.ops("stop"):
-            if op.on_fail == "block" and original.cib.is_on("stonith-enabled", True):
+            if op.on_fail == "block" and config.cib.is_on("stonith-enabled", True):
                 yield at(op.fails_at, text=f"{one.id}: stop with on-fail=block: when it fails, the service stays half "
                                         "stopped where it is, and nobody is fenced for it")
 
 
 @rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", BY_STANDBY)
-def short_timeout(original: Original, _budget: float) -> Iterator[Finding]:
+def short_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Less time than the agent advises. A unit is asked in no time, whatever systemd advises."""
-    for one in _resources(original):
+    for one in _resources(config):
         short = [(op, time) for op in one.operations if op.name not in ("meta-data", "validate-all")
                  and (one.kind, op.name) != ("systemd", "monitor")
-                 and (time := least(original, one, op.name)) and op.timeout < time
-                 and (op.says_timeout or not original.cib.by_pcs or "timeout" in original.cib.op_defaults)]
+                 and (time := least(config, one, op.name)) and op.timeout < time
+                 and (op.says_timeout or not config.cib.by_pcs or "timeout" in config.cib.op_defaults)]
         if short:
             told = dict.fromkeys(f"{op.name} has {op.timeout:g} s{'' if op.says_timeout else ' by default'} (the "
                                  f"advice is {time:g} s)" for op, time in short)
@@ -118,16 +118,16 @@ def short_timeout(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", BY_STANDBY)
-def missing_timeout(original: Original, _budget: float) -> Iterator[Finding]:
+def missing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """No start or stop is said, and the default is less than the agent advises."""
-    told, place = original.cib.op_defaults.get("timeout", ("20", "")) if original.cib else ("20", "")
+    told, place = config.cib.op_defaults.get("timeout", ("20", "")) if config.cib else ("20", "")
     usual = seconds(told) or 20.0
     found: list[tuple[str, str]] = []
-    for one in _resources(original):
-        if original.cib.by_pcs:
+    for one in _resources(config):
+        if config.cib.by_pcs:
             continue
         missing = [(action, time) for action in ("start", "stop") if not one.ops(action)
-                   and (time := least(original, one, action)) and time > usual]
+                   and (time := least(config, one, action)) and time > usual]
         if missing:
             whose = "by default" if place else "of Pacemaker's own"
             text = " and ".join(f"{action} has {usual:g} s {whose} (the advice is {time:g} s)"
@@ -140,13 +140,13 @@ def missing_timeout(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("threshold-without-expiry", "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout", BY_KILL)
-def threshold(original: Original, _budget: float) -> Iterator[Finding]:
+def threshold(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Failures that are counted for ever: one day no node is left."""
     places: dict[str, list[str]] = {}
-    for one in _resources(original):
+    for one in _resources(config):
         value, place = one.meta.get("migration-threshold", ("", ""))
         expiry = one.meta.get("failure-timeout", ("0", ""))[0].strip("0smhin ")
-        if 0 < points(value) < _NEVER and not expiry and "failure-timeout" not in misspelt(original):
+        if 0 < points(value) < _NEVER and not expiry and "failure-timeout" not in misspelt(config):
             places.setdefault(place, []).append(one.id)
     for place, names in places.items():
         yield at(place, text=f"migration-threshold without failure-timeout ({', '.join(names)}): failures are counted "
@@ -155,10 +155,10 @@ def threshold(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("threshold-never-reached", "Pacemaker Explained, meta attributes: failure-timeout", BY_KILL)
-def never_reached(original: Original, _budget: float) -> Iterator[Finding]:
+def never_reached(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A failure is forgotten before the next one can be noticed."""
     places: dict[str, list[str]] = {}
-    for one in _resources(original):
+    for one in _resources(config):
         limit, _ = one.meta.get("migration-threshold", ("", ""))
         value, place = one.meta.get("failure-timeout", ("", ""))
         every = min((op.interval for op in one.ops("monitor") if op.interval > 0), default=0.0)
@@ -171,32 +171,32 @@ def never_reached(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", BY_KILL)
-def late(original: Original, budget: float) -> Iterator[Finding]:
+def late(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A monitor that waits after the start."""
-    for one in _resources(original):
+    for one in _resources(config):
         for op in (op for block in one.element.all("operations") for op in block.all("op")):
             wait = seconds(op.get("start-delay")) or 0.0
             if op.get("name") == "monitor" and wait > max(budget, 120.0) and one.type not in _HELPERS:
-                yield at(original.cib.at(op), text=f"{one.id}: start-delay of {wait:g} s: so long after each start no "
+                yield at(config.cib.at(op), text=f"{one.id}: start-delay of {wait:g} s: so long after each start no "
                                                    "monitor runs")
 
 
 @cib_rule("start-tried-for-ever", "Pacemaker Explained, cluster options: start-failure-is-fatal",
           "the service can't start any more where it is")
-def tried_for_ever(original: Original, _budget: float) -> Iterator[Finding]:
+def tried_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A start that fails is tried again on the same node, and nowhere else."""
     never: dict[str, list[str]] = {}
-    for one in _resources(original):
+    for one in _resources(config):
         value, place = one.meta.get("migration-threshold", ("", ""))
         if value.strip() == "0":  # unlike INFINITY, which a start that failed has reached
             never.setdefault(place, []).append(one.id)
     for place, names in never.items():
         yield at(place, text=f"migration-threshold is 0 ({', '.join(names)}): no failure is ever too many: where a "
                              "start fails, it is tried again for ever, and never on another node")
-    told = original.option("start-failure-is-fatal")
-    if told is None or original.cib.is_on("start-failure-is-fatal", True):
+    told = config.option("start-failure-is-fatal")
+    if told is None or config.cib.is_on("start-failure-is-fatal", True):
         return
-    names = [one.id for one in _resources(original) if not 0 < points(one.meta.get(
+    names = [one.id for one in _resources(config) if not 0 < points(one.meta.get(
         "migration-threshold", ("0", ""))[0]) < _NEVER and one.id not in sum(never.values(), [])]
     if names:
         yield at(told.place, text=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: "
@@ -204,9 +204,9 @@ def tried_for_ever(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", BY_RETURN)
-def interleave(original: Original, _budget: float) -> Iterator[Finding]:
+def interleave(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that depends on another: the return of one node restarts it everywhere."""
-    cib = original.cib
+    cib = config.cib
     told = dict.fromkeys((first, then) for one in cib.constraints("rsc_order")
                          if one.get("kind", "Mandatory").lower() == "mandatory" for then, first in cib.ties(one))
     for first, then in told:
@@ -214,7 +214,7 @@ def interleave(original: Original, _budget: float) -> Iterator[Finding]:
             meta = {**cib.defaults, **cib.meta_of(cib.clones[then])}
             # a single instance is started and stopped with what it needs, wherever others are
             alone = meta.get("clone-max", ("", ""))[0] == "1"
-            if not alone and not is_true(meta, "interleave", False) and "interleave" not in misspelt(original):
+            if not alone and not is_true(meta, "interleave", False) and "interleave" not in misspelt(config):
                 yield at(cib.at(cib.clones[then]), text=(
                     f"the clone of {_inner(cib.clones[then])} has no interleave=true and comes after {first}: each "
                     f"instance waits for those of {first} on all nodes; when a node returns, it is stopped and started "
@@ -227,9 +227,9 @@ def _inner(clone: object) -> str:
 
 
 @rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", BY_KILL)
-def locks(original: Original, _budget: float) -> Iterator[Finding]:
+def locks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DLM's death can't be mended but by fencing."""
-    for one in _resources(original):
+    for one in _resources(config):
         if one.type in LOCKS and one.type != "lvmlockd":
             for op in one.ops("monitor"):
                 if op.on_fail in ("restart", "stop"):

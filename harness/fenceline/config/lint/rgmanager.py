@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cman import on_pacemaker
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.finding import BY_DARK, BY_KILL, BY_LOSS, BY_NOTHING, BY_SPLIT, FINDINGS, Finding, at, rule
+from fenceline.config.adopt.finding import BY_DARK, BY_KILL, BY_LOSS, BY_NOTHING, BY_SPLIT, FINDINGS, Diagnostic, at, rule
 from fenceline.config.adopt.oldgroups import as_groups
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.rhcs import resources_of
 from fenceline.config.convert.xmltree import Element
 from fenceline.config.lint.devices import BMCS, is_pdu
@@ -17,9 +17,9 @@ _LONGEST = 15  # characters of a cluster's name
 
 
 @rule("cman-refuses", "cluster.conf(5): name, nodeid", BY_NOTHING)
-def refused(original: Original, _budget: float) -> Iterator[Finding]:
+def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes of one number, one without, and a name that is too long."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     if root and len(root.get("name")) > _LONGEST:
         yield at(source.at(root.line), text=f"the name {root.get('name')} is longer than {_LONGEST} characters: "
                                             "cman does not start")
@@ -53,35 +53,35 @@ _OF_GROUPS = ("not-on-its-disk", "pages-elsewhere", "volume-group-at-boot", "ali
 
 
 @rule("cman-services", "Red Hat, Cluster Administration (RHEL 6), HA services; fence device: delay", BY_LOSS)
-def alike(original: Original, budget: float) -> Iterator[Finding]:
+def alike(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What two services have at once, and a delay for the node that nobody prefers."""
-    if original.cluster_conf is not None and original.cib is None:
-        made = on_pacemaker(original, Fates())
-        told = {place for one in FINDINGS["cman-wrong-bmc"](original, budget) for place in one.places}
+    if config.cluster_conf is not None and config.cib is None:
+        made = on_pacemaker(config, Fates())
+        told = {place for one in FINDINGS["cman-wrong-bmc"](config, budget) for place in one.places}
         for name in _ALIKE:
             yield from (one for one in FINDINGS[name](made, budget) if name != "fences-another" or not told)
-        yield from _of_own_files(original, made, budget)
+        yield from _of_own_files(config, made, budget)
 
 
 @rule("heartbeat-services", "heartbeat's documentation: what a line starts is on the disk of that line", BY_LOSS)
-def of_lines(original: Original, budget: float) -> Iterator[Finding]:
+def of_lines(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What the services' own files say, against the line of haresources that starts them."""
-    if original.haresources and original.cib is None:
-        yield from _of_own_files(original, as_groups(original), budget)
+    if config.haresources and config.cib is None:
+        yield from _of_own_files(config, as_groups(config), budget)
 
 
-def _of_own_files(original: Original, made: Original, budget: float) -> Iterator[Finding]:
+def _of_own_files(config: SourceConfig, made: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What the rules about groups find in ``made``, the groups of ``original``; a folder that is only misspelt is
     told as that."""
-    misspelt = {place for one in FINDINGS["folder-misspelt"](original, budget) for place in one.places}
+    misspelt = {place for one in FINDINGS["folder-misspelt"](config, budget) for place in one.places}
     for name in _OF_GROUPS:
         yield from (one for one in FINDINGS[name](made, budget) if not misspelt & set(one.places))
 
 
 @rule("cman-wrong-bmc", "fence_ipmilan(8), fence_ilo(8): a BMC switches the machine that it is in", BY_LOSS)
-def wrong_bmc(original: Original, _budget: float) -> Iterator[Finding]:
+def wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that is fenced by another one's BMC."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     devices = {one.get("name"): one for one in root.walk() if one.tag == "fencedevice"} if root else {}
     seen: dict[tuple[str, str], tuple[str, Element, Element]] = {}
     said: set[tuple[str, str, str]] = set()
@@ -105,9 +105,9 @@ def wrong_bmc(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-unknown-resource", "Red Hat, Cluster Administration (RHEL 6), HA services: ref", BY_LOSS)
-def unknown_resource(original: Original, _budget: float) -> Iterator[Finding]:
+def unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that lacks what it names."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for rm in root.all("rm") if root else ():
         known = resources_of(rm)
         for service in rm.all("service", "vm"):
@@ -119,9 +119,9 @@ def unknown_resource(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-no-multicast", "cluster.conf(5), multicast: addr", BY_SPLIT)
-def multicast(original: Original, _budget: float) -> Iterator[Finding]:
+def multicast(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group that is one machine's address."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root else ():
         told = one.get("addr") if one.tag == "multicast" else one.get("mcast") if one.tag == "altname" else ""
         first = told.partition(".")[0]
@@ -131,9 +131,9 @@ def multicast(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-left-down", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", BY_KILL)
-def left_down(original: Original, _budget: float) -> Iterator[Finding]:
+def left_down(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that waits for a person."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in (one for rm in root.all("rm") for one in rm.all("service", "vm")) if root else ():
         if one.get("recovery") == "disable":
             yield at(source.at(one.line), text=f"{one.get('name')}: recovery=disable: once it has failed it is "
@@ -145,9 +145,9 @@ def left_down(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", BY_LOSS)
-def incomplete(original: Original, _budget: float) -> Iterator[Finding]:
+def incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that is defined nowhere, a second link that one node lacks."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     nodes = [one for one in root.walk() if one.tag == "clusternode"] if root else []
     known = {one.get("name") for one in root.walk() if one.tag == "fencedevice"} if root else set()
     for node in nodes:
@@ -172,9 +172,9 @@ def incomplete(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("cman-fences-at-boot", "fenced(8): post_join_delay", BY_DARK)
-def at_boot(original: Original, _budget: float) -> Iterator[Finding]:
+def at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who boots first shoots who boots a moment later."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root else ():
         wait = one.get("post_join_delay")
         if one.tag == "fence_daemon" and wait.isdigit() and int(wait) < 3:
@@ -184,9 +184,9 @@ def at_boot(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("cman-listens-elsewhere", "Red Hat, Cluster Administration (RHEL 6), HA resource parameters: listen_address",
       BY_LOSS)
-def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A daemon that listens on the address of another service."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for block, service in ((rm, one) for rm in root.all("rm") for one in rm.all("service")) if root else ():
         known = resources_of(block)
         parts = [one for one in service.walk() if one.tag == "ip"]

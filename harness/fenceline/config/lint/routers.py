@@ -6,9 +6,9 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Finding, at, rule
+from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, network, own_addresses
@@ -19,20 +19,20 @@ _ROUTES = re.compile(r"^\s*(?:Sync\s*\{|.*\b(?:MASQUERADE|SNAT|masquerade|snat t
 
 
 @rule("router-forwards-nothing", "ip(7): ip_forward", BY_LOSS)
-def forwards_nothing(original: Original, _budget: float) -> Iterator[Finding]:
+def forwards_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall that passes nothing on."""
-    if original.keepalived and any(_ROUTES.search(one.source.text) for one in original.own):
-        for source, number, line in lines(original.own):
+    if config.keepalived and any(_ROUTES.search(one.source.text) for one in config.own):
+        for source, number, line in lines(config.own):
             if re.match(r"\s*net[./]ipv4[./]ip_forward\s*=\s*0\b", line):
                 yield at(source.at(number), text="ip_forward is 0, and this is a router: it passes nothing on when it "
                                                  "has the addresses")
 
 
 @rule("connections-not-copied", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", BY_LOSS)
-def not_copied(original: Original, _budget: float) -> Iterator[Finding]:
+def not_copied(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall that sends its table to itself, or to nobody."""
     told: list[dict[str, tuple[str, str]]] = []
-    for file in original.own:
+    for file in config.own:
         found = {}
         for source, number, line in lines([file]):
             if match := re.match(r"\s*(IPv[46]_(?:Destination_)?Address|Port|Group)\s+(\S+)", line, re.IGNORECASE):
@@ -53,10 +53,10 @@ def not_copied(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("route-leads-nowhere", "keepalived.conf(5): virtual_routes; ip-route(8): via", BY_LOSS)
-def nowhere(original: Original, _budget: float) -> Iterator[Finding]:
+def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way out by who is in none of the director's networks, or by the cluster itself."""
-    moved = floating_anywhere(original)
-    for one in original.keepalived:
+    moved = floating_anywhere(config)
+    for one in config.keepalived:
         masked = [net for block in one.root.all("vrrp_instance") for address in block.inside(*MOVES)
                   if "/" in address.name and (net := ipv4_network(address.name)) and net.prefixlen < 32]
         for told in (told for block in one.root.all("vrrp_instance") for told in block.inside("virtual_routes")):
@@ -72,9 +72,9 @@ def nowhere(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("routes-differ", "keepalived.conf(5): virtual_routes, of each director", BY_LOSS)
-def routes_differ(original: Original, _budget: float) -> Iterator[Finding]:
+def routes_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way that is there with one director, and gone with the other. By whom it leads may be each one's own."""
-    for name, told in instances(original).items():
+    for name, told in instances(config).items():
         ways = [{_destination(way): one.file.at(way) for way in one.block.inside("virtual_routes")} for one in told]
         for one, mine in zip(told, ways, strict=True):
             if left := set().union(*ways) - mine.keys():
@@ -95,18 +95,18 @@ def _destination(way: Directive) -> str:
 
 
 @rule("answers-go-past", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", BY_LOSS)
-def go_past(original: Original, _budget: float) -> Iterator[Finding]:
+def go_past(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server behind NAT whose answers go by another way than the address that moves."""
-    reals = {real.words[1] for one in original.keepalived for server in one.root.all("virtual_server")
+    reals = {real.words[1] for one in config.keepalived for server in one.root.all("virtual_server")
              if (kind := server.last("lb_kind", "lvs_method")) and kind.value.upper() == "NAT"
              for real in server.all("real_server") if len(real.words) > 1}
-    inside = {one for one in floating_anywhere(original) if network(one) in set(map(network, reals))}
-    for file in original.own if reals and inside else ():
+    inside = {one for one in floating_anywhere(config) if network(one) in set(map(network, reals))}
+    for file in config.own if reals and inside else ():
         text = file.source.text
         address = re.search(r"^\s*(?:IPADDR\d*\s*=|address\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         way = re.search(r"^\s*(?:GATEWAY\s*=|gateway\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         if address and way and address[1] in reals and way[1] not in inside:
-            whose = "one director's own address" if way[1] in own_addresses(original) else "not the one that moves"
+            whose = "one director's own address" if way[1] in own_addresses(config) else "not the one that moves"
             yield at(file.source.at(file.source.line_of(way.start(1))),
                      text=f"the real server {address[1]} answers by {way[1]}, {whose} ({', '.join(sorted(inside))}): "
                           "after a failover no client gets its answers")

@@ -6,9 +6,9 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, BY_SPLIT, Finding, at, cib_rule, rule
-from fenceline.config.adopt.handed import Handed
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, BY_SPLIT, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.handed import InputFile
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import Ini, read_ini
 from fenceline.config.convert.cibvalues import is_true
 from fenceline.config.convert.names import is_address
@@ -22,27 +22,27 @@ _ADDRESS = re.compile(r"\d{1,3}(?:\.\d{1,3}){3}")
 _PUBLIC = re.compile(r"(\d{1,3}(?:\.\d{1,3}){3})/(\d{1,2})(?:\s+(\S+))?")
 
 
-def _lines(file: Handed) -> list[tuple[str, str]]:
+def _lines(file: InputFile) -> list[tuple[str, str]]:
     """(line, its place) of all that says something; CTDB leaves a node out by a ``#``."""
     return [(text, file.source.at(number)) for number, line in enumerate(file.source.text.splitlines(), 1)
             if (text := line.partition("#")[0].strip())]
 
 
-def _lists(original: Original, pattern: re.Pattern[str]) -> Iterator[list[tuple[str, str]]]:
+def _lists(config: SourceConfig, pattern: re.Pattern[str]) -> Iterator[list[tuple[str, str]]]:
     """The files whose lines are all like ``pattern``."""
-    for one in original.own:
+    for one in config.own:
         lines = _lines(one)
         if len(lines) > 1 and all(pattern.fullmatch(text) for text, _ in lines):
             yield lines
 
 
-def _of_samba(original: Original) -> Iterator[Ini]:
-    return (read_ini(one) for one in original.own if re.search(r"^\s*\[global\]", one.source.text, re.MULTILINE))
+def _of_samba(config: SourceConfig) -> Iterator[Ini]:
+    return (read_ini(one) for one in config.own if re.search(r"^\s*\[global\]", one.source.text, re.MULTILINE))
 
 
-def _of_ctdb(original: Original) -> Iterator[Ini]:
+def _of_ctdb(config: SourceConfig) -> Iterator[Ini]:
     """Its ctdb.conf, or the older file of shell variables."""
-    return (read_ini(one) for one in original.own if re.search(r"^\s*(\[cluster\]|CTDB_NODES=|CTDB_RECOVERY_LOCK=|"
+    return (read_ini(one) for one in config.own if re.search(r"^\s*(\[cluster\]|CTDB_NODES=|CTDB_RECOVERY_LOCK=|"
                                                                r"CTDB_PUBLIC_ADDRESSES=)", one.source.text, re.M))
 
 
@@ -58,14 +58,14 @@ def _is_ctdb(type_: str) -> bool:
 
 
 @rule("samba-not-clustered", "smb.conf(5), clustering; Samba wiki, CTDB and Clustered Samba", BY_LOSS)
-def not_clustered(original: Original, _budget: float) -> Iterator[Finding]:
+def not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba on all nodes that do not know of each other's locks, or one that waits for a CTDB that is not there."""
-    resources = original.cib.resources if original.cib else []
+    resources = config.cib.resources if config.cib else []
     agents = [one for one in resources if _is_ctdb(one.type)]
     # the agent writes the word itself, where it has CTDB start Samba
     writes = any(is_true(one.parameters, "ctdb_manages_samba", False) and one.kind == "ocf" for one in agents)
-    shares = bool(agents) or any(_of_ctdb(original))
-    for one in _of_samba(original):
+    shares = bool(agents) or any(_of_ctdb(config))
+    for one in _of_samba(config):
         value, place = one.told.get(("global", "clustering"), ("no", one.heads["global"]))
         is_on = value.lower() in ("yes", "true", "1", "on")
         if shares and not is_on and not writes:
@@ -76,29 +76,29 @@ def not_clustered(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("samba-shut-in", "smb.conf(5): interfaces, bind interfaces only", BY_LOSS)
-def shut_in(original: Original, _budget: float) -> Iterator[Finding]:
+def shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba that listens on the addresses of one node, and not on the one that moves."""
-    there = floating_anywhere(original)
-    for one in _of_samba(original) if there else ():
+    there = floating_anywhere(config)
+    for one in _of_samba(config) if there else ():
         told, place = one.told.get(("global", "interfaces"), ("", ""))
         only, _ = one.told.get(("global", "bind interfaces only"), ("no", ""))
         entries = re.split(r"[,\s]+", told)
         if only.lower() not in ("yes", "true", "1") or not all(re.match(r"lo$|\d+\.", its) for its in entries):
             continue  # the name of a card: all that is on it
-        own = {its.partition("/")[0] for its in entries} & own_addresses(original)
+        own = {its.partition("/")[0] for its in entries} & own_addresses(config)
         if own or not any(_is_in(address, its) for address in there for its in entries):
             yield at(place, text=f"Samba listens on {told} alone, and not on {', '.join(sorted(there))}, which moves: "
                                  "after a failover nobody reaches it")
 
 
 @cib_rule("samba-started-twice", "ocf_heartbeat_CTDB(7): ctdb_manages_samba", BY_MOVE)
-def started_twice(original: Original, _budget: float) -> Iterator[Finding]:
+def started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba is started by CTDB, and by the cluster: who stops one stops the other."""
-    units = [one for one in original.cib.resources if re.fullmatch(r"smbd?|samba|nmbd?", one.type.removesuffix(
+    units = [one for one in config.cib.resources if re.fullmatch(r"smbd?|samba|nmbd?", one.type.removesuffix(
         ".service")) and one.kind != "ocf"]
-    told = [one.parameters["ctdb_manages_samba"][1] for one in original.cib.resources
+    told = [one.parameters["ctdb_manages_samba"][1] for one in config.cib.resources
             if one.type == "CTDB" and is_true(one.parameters, "ctdb_manages_samba", False)]
-    told += [place for one in _of_ctdb(original) for (_, word), (value, place) in one.told.items()
+    told += [place for one in _of_ctdb(config) for (_, word), (value, place) in one.told.items()
              if word == "ctdb_manages_samba" and value.lower() in ("yes", "true", "1")]
     if units and told:
         yield at(*told, *(one.place for one in units),
@@ -107,14 +107,14 @@ def started_twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("ctdb-lock-missing", f"{_MAN}: recovery lock", BY_SPLIT)
-def lock(original: Original, _budget: float) -> Iterator[Finding]:
+def lock(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Without a lock that all nodes see, each half of a split goes on alone."""
-    resources = original.cib.resources if original.cib else []
+    resources = config.cib.resources if config.cib else []
     if any(one.value("ctdb_recovery_lock") for one in resources):
         return  # the agent's holds
     shared = [one.value("directory") for one in resources if one.type == "Filesystem" and one.cloned is not None
               and one.value("directory")]
-    for one in _of_ctdb(original):
+    for one in _of_ctdb(config):
         told = [one.told[key] for key in (("cluster", "recovery lock"), ("cluster", "cluster lock"),
                                           ("", "ctdb_recovery_lock")) if key in one.told and one.told[key][0]]
         if not told:
@@ -128,10 +128,10 @@ def lock(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("ctdb-nodes", f"{_MAN}: nodes, the private address of each node, the same on all", BY_LOSS)
-def nodes(original: Original, _budget: float) -> Iterator[Finding]:
+def nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that CTDB looks for at another address, or not at all."""
-    own = own_addresses(original)
-    for lines in _lists(original, _ADDRESS):
+    own = own_addresses(config)
+    for lines in _lists(config, _ADDRESS):
         seen: dict[str, str] = {}
         strange = [(text, place) for text, place in lines if text not in own]
         for text, place in lines:
@@ -140,16 +140,16 @@ def nodes(original: Original, _budget: float) -> Iterator[Finding]:
         if strange and len(strange) < len(lines):  # CTDB may have a network of its own
             yield at(*(place for _, place in strange), text=f"{' '.join(text for text, _ in strange)} is no address of "
                      "a node: ctdbd does not find itself there, and does not start")
-        elif own and not strange and len(seen) == len(lines) < len(original.members):
-            yield at(lines[-1][1], text=f"{len(lines)} nodes, and the cluster has {len(original.members)}: CTDB does "
+        elif own and not strange and len(seen) == len(lines) < len(config.members):
+            yield at(lines[-1][1], text=f"{len(lines)} nodes, and the cluster has {len(config.members)}: CTDB does "
                                         "not start on who is not listed")
 
 
 @rule("ctdb-addresses", f"{_MAN}: public addresses are on no card before CTDB brings them", BY_LOSS)
-def public(original: Original, _budget: float) -> Iterator[Finding]:
+def public(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Addresses for clients that a node has itself, that the cluster moves too, or that are in no network of theirs."""
-    own, moved = own_addresses(original), floating_anywhere(original)
-    for lines in _lists(original, _PUBLIC):
+    own, moved = own_addresses(config), floating_anywhere(config)
+    for lines in _lists(config, _PUBLIC):
         told = [(*_PUBLIC.fullmatch(text).groups(), place) for text, place in lines]
         told = [one for one in told if is_address(one[0]) and int(one[1]) <= 32]
         seen: dict[str, str] = {}
@@ -175,12 +175,12 @@ def public(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("share-not-shared", "smb.conf(5), path; Samba wiki, CTDB and Clustered Samba", BY_LOSS)
-def share(original: Original, _budget: float) -> Iterator[Finding]:
+def share(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A share that is on each node's own disk, where the cluster has one for it."""
-    resources = original.cib.resources if original.cib else []
+    resources = config.cib.resources if config.cib else []
     mounts = [one.value("directory").rstrip("/") for one in resources if one.type == "Filesystem"
               and len(one.value("directory")) > 1]
-    for one in _of_samba(original) if mounts else ():
+    for one in _of_samba(config) if mounts else ():
         for (section, word), (path, place) in one.told.items():
             if word in ("path", "directory") and section != "global" and path.startswith("/") and not any(
                     f"{path}/".startswith(f"{mount}/") for mount in mounts) and not _ITS_OWN.match(path):

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.fencetimes import is_sbd
-from fenceline.config.adopt.finding import BY_HANG, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 
 _PILL = "all networks of the active node are cut, those to its disks too"
@@ -17,9 +17,9 @@ _BETWEEN = r"[;,\s]+"
 
 
 @rule("sbd-msgwait", "sbd(8): msgwait is at least 2 x the watchdog's timeout", _PILL)
-def message_wait(original: Original, _budget: float) -> Iterator[Finding]:
+def message_wait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The pill is taken for swallowed while the watchdog has not fired yet."""
-    short = [(disk, values) for disk, values in original.sbd_dump if {"watchdog", "msgwait"} <= values.keys()
+    short = [(disk, values) for disk, values in config.sbd_dump if {"watchdog", "msgwait"} <= values.keys()
              and int(values["msgwait"].value) < 2 * int(values["watchdog"].value)]
     if short:
         watchdog, wait = short[0][1]["watchdog"].value, short[0][1]["msgwait"].value
@@ -30,12 +30,12 @@ def message_wait(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("sbd-watchdog-short", "sbd(8): the watchdog's timeout is longer than a path takes to fail", _PILL)
-def hasty(original: Original, _budget: float) -> Iterator[Finding]:
+def hasty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node resets itself as its disk is late for a moment."""
-    told = [(values["watchdog"].value, values["watchdog"].place) for _, values in original.sbd_dump
+    told = [(values["watchdog"].value, values["watchdog"].place) for _, values in config.sbd_dump
             if "watchdog" in values]
-    if not told and original.sbd_settings:
-        told = [(words[0], original.sbd_settings.at(line)) for line, words in original.sbd_settings.all(
+    if not told and config.sbd_settings:
+        told = [(words[0], config.sbd_settings.at(line)) for line, words in config.sbd_settings.all(
             "sbd_watchdog_timeout") if words]
     short = [(value, place) for value, place in told if 0 < (seconds(value) or 0.0) < _HASTY]
     if short:
@@ -44,13 +44,13 @@ def hasty(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("sbd-disks", "sbd(8): one disk or three", _PILL)
-def disks(original: Original, _budget: float) -> Iterator[Finding]:
+def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two disks have no majority; without any, two nodes can't tell who is lost."""
-    told = original.sbd_settings
+    told = config.sbd_settings
     lines = told.all("sbd_device") if told else []
     found = [one for _, words in lines for one in re.split(_BETWEEN, " ".join(words)) if one]
-    uses = original.cib is not None and (any(is_sbd(one) for one in original.cib.devices)
-                                         or original.cib.has_watchdog)
+    uses = config.cib is not None and (any(is_sbd(one) for one in config.cib.devices)
+                                         or config.cib.has_watchdog)
     lists = [(line, part) for line, words in lines for part in " ".join(words).split(";") if re.search(
         r"[,\s]/dev/", part.strip())]
     if lists:
@@ -61,10 +61,10 @@ def disks(original: Original, _budget: float) -> Iterator[Finding]:
                                             "is lost there is no majority")
     elif len(found) == 2:
         yield at(told.at(lines[0][0]), text="two disks: when one is lost there is no majority; one or three")
-    elif told is not None and not found and uses and original.is_two_node:
+    elif told is not None and not found and uses and config.is_two_node:
         yield at(told.at(told.lines[0][0] if told.lines else 1),
                  text="no disk, and two nodes without a quorum device: neither can know that it is the one to reset")
-    for one in original.cib.resources if original.cib is not None else ():
+    for one in config.cib.resources if config.cib is not None else ():
         if (word := next((word for word in ("device", "path") if one.value(word) in found), "")):
             yield at(told.at(lines[0][0]), one.parameters[word][1],
                      text=f"{one.value(word)} is SBD's, and {one.id} has its data on it: each destroys what the other "
@@ -72,17 +72,17 @@ def disks(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", BY_HANG)
-def diskless(original: Original, _budget: float) -> Iterator[Finding]:
+def diskless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Without a disk a lost node is taken for reset after a time that must be longer than its watchdog's."""
-    told, settings = original.option("stonith-watchdog-timeout"), original.sbd_settings
+    told, settings = config.option("stonith-watchdog-timeout"), config.sbd_settings
     wait = (seconds(told.value) if told else None) or 0.0
     lines = settings.all("sbd_watchdog_timeout") if settings else []
     watchdog = (seconds(lines[-1][1][0]) if lines and lines[-1][1] else None) or 5.0
-    if settings is None or any(settings.all("sbd_device")) or original.cib.devices:
+    if settings is None or any(settings.all("sbd_device")) or config.cib.devices:
         return
-    device = original.corosync.last("quorum", "device", "sync_timeout") if original.corosync else None
+    device = config.corosync.last("quorum", "device", "sync_timeout") if config.corosync else None
     patience = float(device.value) / 1000 if device and device.value.isdigit() else 30.0
-    if original.has_device and watchdog <= patience and lines:
+    if config.has_device and watchdog <= patience and lines:
         yield at(settings.at(lines[-1][0]), *([device.place] if device else []),
                  text=f"SBD_WATCHDOG_TIMEOUT {watchdog:g} s is not longer than the {patience:g} s for which the quorum "
                       "device may think about a new membership (sync_timeout): nodes reset themselves meanwhile")
@@ -90,31 +90,31 @@ def diskless(original: Original, _budget: float) -> Iterator[Finding]:
         yield at(told.place, *(settings.at(line) for line, _ in lines[-1:]),
                  text=f"stonith-watchdog-timeout {wait:g} s is not longer than the watchdog's {watchdog:g} s: a lost "
                       "node is taken for reset before it is; twice as long is right")
-    elif original.cib.has_watchdog and not wait:
-        yield at(told.place if told else original.cib.source.at(1),
+    elif config.cib.has_watchdog and not wait:
+        yield at(told.place if told else config.cib.source.at(1),
                  text="SBD without a disk, and no stonith-watchdog-timeout: nobody is fenced, and nothing recovered")
 
 
 @cib_rule("sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", BY_HANG)
-def not_running(original: Original, _budget: float) -> Iterator[Finding]:
+def not_running(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that sends pills which nobody swallows."""
-    told = original.option("have-watchdog")
-    if told is not None and not original.cib.is_on("have-watchdog", True):
-        wait = original.option("stonith-watchdog-timeout")
+    told = config.option("have-watchdog")
+    if told is not None and not config.cib.is_on("have-watchdog", True):
+        wait = config.option("stonith-watchdog-timeout")
         if wait is not None and re.search(r"[1-9]", wait.value):
             yield at(wait.place, told.place, text=f"stonith-watchdog-timeout is {wait.value}, and sbd does not run "
                                                   "(have-watchdog is false): Pacemaker ends itself on every node")
-        for one in original.cib.devices:
+        for one in config.cib.devices:
             if is_sbd(one):
                 yield at(told.place, one.place, text=f"{one.id} sends pills, and have-watchdog is false: sbd does not "
                                                      "run on the nodes, so that nobody swallows them")
 
 
 @rule("sbd-settings", "sbd(8): SBD_DEVICE, SBD_PACEMAKER", _PILL)
-def settings(original: Original, _budget: float) -> Iterator[Finding]:
+def settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Disks that nobody prepared, or a daemon that does not look at Pacemaker."""
-    told = original.sbd_settings
-    prepared = {disk for disk, _ in original.sbd_dump}
+    told = config.sbd_settings
+    prepared = {disk for disk, _ in config.sbd_dump}
     for line, words in told.all("sbd_device") if told else ():
         strange = [one for one in re.split(_BETWEEN, " ".join(words)) if one and one not in prepared]
         # one disk may have several names; where others are called the same, this one has another
@@ -128,7 +128,7 @@ def settings(original: Original, _budget: float) -> Iterator[Finding]:
                                          "found: after a start it may be another one; /dev/disk/by-id has one that "
                                          "stays")
         own = {one for one in re.split(_BETWEEN, " ".join(words)) if one}
-        for device in original.cib.devices if original.cib else ():
+        for device in config.cib.devices if config.cib else ():
             its = {one for one in re.split(r"[;,\s]+", device.value("sbd_device") or device.value("devices")) if one}
             if is_sbd(device) and its and own and its != own:
                 yield at(next(device.parameters[word][1] for word in ("sbd_device", "devices") if word in

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_RETURN, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_LOSS, BY_RETURN, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.scripts import scripts
 
 _OCF_SAYS = "OCF resource agent API: return codes; Pacemaker Administration, Requirements for OCF resource agents"
@@ -21,10 +21,10 @@ _NOT_RUNNING = re.compile(rf"(?:OCF_NOT_RUNNING|-eq\s+7)\b.*(?:&&|;\s*then)\s*{_
 
 
 @cib_rule("agent-told-otherwise", "the agent's own metadata: its parameters", BY_LOSS)
-def told(original: Original, _budget: float) -> Iterator[Finding]:
+def told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A parameter that the agent does not know, or one that it must have."""
-    for script in scripts(original):
-        for one in (one for one in original.cib.resources if script.runs(one)):
+    for script in scripts(config):
+        for one in (one for one in config.cib.resources if script.runs(one)):
             strange = [name for name in one.parameters if name not in script.parameters and script.parameters
                        and not name.startswith("trace_")]  # every agent can be traced
             missing = [name for name, must in script.parameters.items() if must and name not in one.parameters]
@@ -37,10 +37,10 @@ def told(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("agent-answers-wrong", _OCF_SAYS, BY_RETURN)
-def answers(original: Original, _budget: float) -> Iterator[Finding]:
+def answers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is stopped is called failed by its monitor, or by its stop."""
-    for script in scripts(original):
-        users = [one.id for one in original.cib.resources if script.runs(one)]
+    for script in scripts(config):
+        users = [one.id for one in config.cib.resources if script.runs(one)]
         text = script.file.source.text
         for match in _FUNCTION.finditer(text) if users else ():
             looks, stops = (re.search(word, match[1], re.IGNORECASE) for word in ("monitor|status|probe", "stop"))
@@ -57,11 +57,11 @@ def answers(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("unit-not-there", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", BY_LOSS)
-def units(original: Original, _budget: float) -> Iterator[Finding]:
+def units(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A unit whose file was handed over, and is called otherwise where it is used."""
-    files = {file.base: file for file in original.own
+    files = {file.base: file for file in config.own
              if re.search(r"^\[(Service|Timer|Unit)\]", file.source.text, re.MULTILINE)}
-    used = {one.type if "." in one.type else f"{one.type}.service": one for one in original.cib.resources
+    used = {one.type if "." in one.type else f"{one.type}.service": one for one in config.cib.resources
             if one.kind == "systemd"}
     starts = {}
     for name, file in files.items():
@@ -79,10 +79,10 @@ def units(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("agent-not-there", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", BY_LOSS)
-def absent(original: Original, _budget: float) -> Iterator[Finding]:
+def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that nobody runs, beside a resource whose agent is nearly called so."""
-    cib = original.cib
-    there = {f"{script.provider}:{script.type}": script for script in scripts(original) if script.provider}
+    cib = config.cib
+    there = {f"{script.provider}:{script.type}": script for script in scripts(config) if script.provider}
     for one in cib.resources:
         name = f"{one.provider}:{one.type}"
         near = get_close_matches(name, there, 1, 0.85) if one.kind == "ocf" and name not in there else []

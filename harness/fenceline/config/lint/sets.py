@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_MOVE, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_MOVE, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import is_true, points
 
 
 @cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", BY_MOVE)
-def binds_nobody(original: Original, _budget: float) -> Iterator[Finding]:
+def binds_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A set without an order is bound to the sets beside it, and there is none: ``colocation c inf: ( a b )``."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.constraints("rsc_colocation", "rsc_order"):
         sets = list(one.all("resource_set"))
         names = [ref.get("id") for block in sets for ref in block.all("resource_ref")]

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, CLUSTER_FILESYSTEMS
 from fenceline.config.adopt.cibview import Cib, Primitive, short_name
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, BY_RETURN, Finding, at, cib_rule
-from fenceline.config.adopt.original import Original, nodes_of
+from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, BY_RETURN, Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.adopt.placing import allowed, is_left, lets_nobody
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 from fenceline.config.convert.xmltree import Element
@@ -31,9 +31,9 @@ def _may_part(cib: Cib, one: Primitive, other: Primitive) -> bool:
 
 @cib_rule("disk-mounted-twice", "mount(8); Red Hat, Configuring GFS2: a local file system is mounted by one node",
           BY_RETURN)
-def mounted_twice(original: Original, _budget: float) -> Iterator[Finding]:
+def mounted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is not a cluster's, on several nodes at once."""
-    cib = original.cib
+    cib = config.cib
     mounts = [one for one in cib.resources if one.type == "Filesystem" and one.value("fstype").lower() in _OF_ONE
               and not {"ro", "bind"} & set(one.value("options").split(",")) and "subvol" not in one.value("options")]
     local = any(one.type in _BRICKS for one in cib.resources)
@@ -67,24 +67,24 @@ def mounted_twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("address-twice", "ocf_heartbeat_IPaddr2(7): ip", BY_LOSS)
-def address_twice(original: Original, _budget: float) -> Iterator[Finding]:
+def address_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources for one address."""
     seen: dict[str, Primitive] = {}
-    own = {address: node for node in (nodes_of(original.corosync) if original.corosync else ())
+    own = {address: node for node in (nodes_of(config.corosync) if config.corosync else ())
            for address in (part.value for part in node.body or () if part.name.startswith("ring"))}
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         if one.type in ADDRESSES and one.value("ip") in own:
-            yield at(one.parameters["ip"][1], original.corosync.at(own[one.value("ip")]),
+            yield at(one.parameters["ip"][1], config.corosync.at(own[one.value("ip")]),
                      text=f"{one.id}: {one.value('ip')} is a node's own address: both have it when the service is "
                           "elsewhere")
         if one.type == "IPaddr2" and one.cloned is not None and one.value("nic")[:2] != "lo" and not is_true(
-                original.cib.meta_of(one.cloned), "globally-unique", False) and not original.cib.is_promotable(
-                one.cloned.get("id")) and original.cib.meta_of(one.cloned).get("clone-max", ("", ""))[0] != "1":
-            yield at(original.cib.at(one.cloned), text=f"{one.id} is in a clone that is not globally unique: all nodes "
+                config.cib.meta_of(one.cloned), "globally-unique", False) and not config.cib.is_promotable(
+                one.cloned.get("id")) and config.cib.meta_of(one.cloned).get("clone-max", ("", ""))[0] != "1":
+            yield at(config.cib.at(one.cloned), text=f"{one.id} is in a clone that is not globally unique: all nodes "
                                                        f"have the address {one.value('ip')} at once")
         address = one.value("ip").split("/")[0]
         if one.type in ADDRESSES and address and one.cloned is None and one.value("nic") != "lo":
-            if address in seen and _may_part(original.cib, one, seen[address]):
+            if address in seen and _may_part(config.cib, one, seen[address]):
                 yield at(one.parameters["ip"][1], seen[address].parameters["ip"][1],
                          text=f"{one.id} and {seen[address].id} have the address {address}: two nodes answer for it")
             elif address in seen and one.unit == seen[address].unit:
@@ -95,9 +95,9 @@ def address_twice(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("drbd-clone", "ocf_linbit_drbd(7): notify, master-max and allow-two-primaries", BY_RETURN)
-def drbd_clone(original: Original, _budget: float) -> Iterator[Finding]:
+def drbd_clone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What DRBD's agent refuses, or what lets both nodes mount what is for one."""
-    cib = original.cib
+    cib = config.cib
     for one in cib.resources:
         if one.agent != "ocf:linbit:drbd":
             continue
@@ -112,11 +112,11 @@ def drbd_clone(original: Original, _budget: float) -> Iterator[Finding]:
             if meta.get(word, (wanted, ""))[0] != wanted:
                 yield at(meta[word][1], text=f"{one.cloned.get('id')}: {word} is {meta[word][0]}, and a node has one "
                                              "replica, which is promoted or not: DRBD's agent refuses it")
-        for mirror in mirrors(original):
+        for mirror in mirrors(config):
             copies = [word for on in mirror.block.all("on") if on.body is not None for word in on.words[1:]]
             run = meta.get("clone-max", ("", ""))
             if mirror.block.words[1] == one.value("drbd_resource") and run[0].isdigit() and 1 < int(run[0]) < len(
-                    {short_name(name) for name in copies} & {short_name(name) for name in original.members}):
+                    {short_name(name) for name in copies} & {short_name(name) for name in config.members}):
                 yield at(run[1], mirror.file.at(mirror.block),
                          text=f"{one.cloned.get('id')} runs on {run[0]} nodes, and {mirror.block.value} has replicas "
                               f"on {len(copies)}: one of them is never connected")
@@ -127,7 +127,7 @@ def drbd_clone(original: Original, _budget: float) -> Iterator[Finding]:
             yield at(most[1], text=f"{one.cloned.get('id')} is promoted on {most[0]} nodes, and has "
                                    f"{', '.join(sorted(types))} on it, which is no cluster's file system")
         elif most[0] not in ("0", "1"):
-            for mirror in mirrors(original):
+            for mirror in mirrors(config):
                 told = mirror.all(("net",), "allow-two-primaries")
                 if mirror.block.words[1] == one.value("drbd_resource") and (
                         not told or told[-1][1].value.lower() == "no"):
@@ -144,12 +144,12 @@ def _is_on(cib: Cib, mount: Primitive, mirror: Primitive) -> bool:
 
 
 @cib_rule("no-other-node", "Pacemaker Explained, location constraints", BY_LOSS)
-def no_other(original: Original, _budget: float) -> Iterator[Finding]:
+def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that only one node may run, or be promoted on, though nobody forgot a ban there. Each node with one of
     its own kind is meant so."""
-    cib = original.cib
-    if lets_nobody(original):
-        yield at(original.option("symmetric-cluster").place, text="symmetric-cluster is off, and no location lets "
+    cib = config.cib
+    if lets_nobody(config):
+        yield at(config.option("symmetric-cluster").place, text="symmetric-cluster is off, and no location lets "
                                                                   "anything run anywhere: nothing starts")
         return
     for name, clone in cib.clones.items():
@@ -157,13 +157,13 @@ def no_other(original: Original, _budget: float) -> Iterator[Finding]:
         # a stacked DRBD is where the lower one is promoted, and there alone
         is_stacked = any(mine == name for one in cib.constraints("rsc_colocation") for mine, _ in cib.ties(one)) or any(
             one.is_stacked and one.block.value in {part.value("drbd_resource") for part in cib.units.get(name, ())}
-            for one in mirrors(original))
-        if most[0] == "1" and cib.is_promotable(name) and len(original.members) > 1 and not is_stacked:
+            for one in mirrors(config))
+        if most[0] == "1" and cib.is_promotable(name) and len(config.members) > 1 and not is_stacked:
             yield at(most[1], text=f"{name} has one instance (clone-max=1): there is no other one to be promoted when "
                                    "that is lost")
         needed = {mine for one in cib.constraints("rsc_colocation") for mine, its in cib.ties(one)
                   if its == name != mine}
-        where = allowed(original, {name, *(one.id for one in cib.units.get(name, ()))})
+        where = allowed(config, {name, *(one.id for one in cib.units.get(name, ()))})
         # one instance for one other is as good as no clone
         if is_storage(cib, name) and not cib.is_promotable(name) and most[0].isdigit() and int(most[0]) < len(
                 where) and (len(needed) > 1 or (needed and most[0] != "1")):
@@ -177,13 +177,13 @@ def no_other(original: Original, _budget: float) -> Iterator[Finding]:
     alone: dict[str, tuple[str, list[Element]]] = {}
     for unit in (one for one in units if one not in spare):
         names = {unit, *(one.id for one in cib.units[unit])}
-        where = allowed(original, names, promoted=True)
+        where = allowed(config, names, promoted=True)
         told = [one for one in cib.constraints("rsc_location") if cib.located(one) & names]
         if not where and not cib.remotes and not any(map(is_left, told)):
             yield at(*(map(cib.at, told) if told else [cib.units[unit][0].place]),
                      text=f"no node may run {unit}: " + ("it is banned from all" if told else
                                                         "symmetric-cluster is off, and no location lets it"))
-        elif len(where) == 1 and len(original.members) > 1 and told and not any(map(is_left, told)):
+        elif len(where) == 1 and len(config.members) > 1 and told and not any(map(is_left, told)):
             # where only some may run it, no line says who may not
             alone[unit] = where[0], [one for one in told if _keeps_off(one)] or told
     for unit, (node, told) in alone.items():
@@ -203,15 +203,15 @@ def _keeps_off(location: Element) -> bool:
 
 
 @cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once a node", BY_MOVE)
-def unit_twice(original: Original, _budget: float) -> Iterator[Finding]:
+def unit_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One unit in two services: when both are on one node, who stops stops the other, too."""
     seen: dict[str, Primitive] = {}
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         if one.kind not in ("systemd", "service", "lsb", "upstart") or one.cloned is not None:
             continue
         first = seen.setdefault(one.type.removesuffix(".service"), one)
-        apart_ = any({one.unit, first.unit} == set(pair) for told in original.cib.constraints("rsc_colocation")
-                     if points(told.get("score", "INFINITY")) <= -INFINITY for pair in original.cib.ties(told))
+        apart_ = any({one.unit, first.unit} == set(pair) for told in config.cib.constraints("rsc_colocation")
+                     if points(told.get("score", "INFINITY")) <= -INFINITY for pair in config.cib.ties(told))
         if first is not one and not apart_:
             yield at(one.place, first.place, text=f"{one.id} and {first.id} are the same unit {one.type}: where both "
                                                   "are on one node, to stop one of them stops the other")

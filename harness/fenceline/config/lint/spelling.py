@@ -8,8 +8,8 @@ from difflib import get_close_matches
 
 from fenceline.config.adopt.agentwords import PARAMETERS
 from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.finding import Finding, at, cib_rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import Diagnostic, at, cib_rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import BOOLEANS, Settings
 from fenceline.model.pacemakerwords import META, PROPERTIES, SAID_BY
 
@@ -105,17 +105,17 @@ def _told(cib: Cib) -> Iterator[tuple[str, Settings, list[str]]]:
             yield one.id, one.parameters, known
 
 
-def misspelt(original: Original) -> dict[str, str]:
+def misspelt(config: SourceConfig) -> dict[str, str]:
     """{the word that was meant: where another one stands}"""
-    return {right: place for _, told, known in _told(original.cib) for word, (_, place) in told.items()
+    return {right: place for _, told, known in _told(config.cib) for word, (_, place) in told.items()
             if (right := meant(word, known)) and right not in told}
 
 
 @cib_rule("word-unknown", "Pacemaker Explained: cluster options, meta attributes; the agent's metadata",
           "no scenario: what is misspelt is ignored")
-def unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A word, or a value, that is spelt otherwise: the default holds."""
-    for whose, told, known in _told(original.cib):
+    for whose, told, known in _told(config.cib):
         name = f"{whose}: " if whose else ""
         for word, (value, place) in told.items():
             if (right := meant(word, known)) and right not in told:
@@ -129,7 +129,7 @@ def unknown(original: Original, _budget: float) -> Iterator[Finding]:
             if is_ours and wanted and value and value[0] != "#" and value.lower() not in wanted:
                 yield at(place, text=f"{name}{word} is {value}, which is none of {', '.join(wanted)}: it is ignored, "
                                      "and the default holds")
-    cib = original.cib
+    cib = config.cib
     for one in (one for block in cib.original.all("resources") for one in block.walk()):
         # an agent may have a parameter of one word, notify; clones and groups have none
         found = {word: place for word, (_, place) in cib.settings(one, "instance_attributes").items()

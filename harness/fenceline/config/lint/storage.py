@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 from fenceline.config.adopt.advice import CLUSTER_FILESYSTEMS
 from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.finding import BY_LOSS, BY_REPLICATION, BY_RETURN, Finding, at, rule
+from fenceline.config.adopt.finding import BY_LOSS, BY_REPLICATION, BY_RETURN, Diagnostic, at, rule
 from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import File, Original
+from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.drbd import devices_of
 from fenceline.config.lint.addresses import floating_anywhere
@@ -47,57 +47,57 @@ class Mirror:
         return told[-1][1].value if told else ""
 
 
-def mirrors(original: Original) -> Iterator[Mirror]:
+def mirrors(config: SourceConfig) -> Iterator[Mirror]:
     """Every resource of DRBD's files."""
-    for one in original.drbd:
-        common = tuple((other, block) for other in original.drbd if None in (one.node, other.node)
+    for one in config.drbd:
+        common = tuple((other, block) for other in config.drbd if None in (one.node, other.node)
                        or other.node == one.node for block in other.root.all("common"))
         for block in one.root.all("resource"):
             if len(block.words) > 1 and block.body is not None:
                 yield Mirror(one, block, common)
 
 
-def mounts(original: Original) -> Iterator[tuple[str, str, str]]:
+def mounts(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """(device, its file system, where that is said) of all that is mounted."""
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         if one.type == "Filesystem":
             yield one.value("device"), one.value("fstype").lower(), one.parameters.get("device", ("", one.place))[1]
-    for place, word in _words(original):
+    for place, word in _words(config):
         if word.startswith("Filesystem::"):
             _, device, _, fstype, *_ = [*word.split("::"), "", "", ""]
             yield device, fstype, place
 
 
-def mounted_folders(original: Original) -> set[str]:
+def mounted_folders(config: SourceConfig) -> set[str]:
     """Where the cluster mounts file systems, whatever it is; without a slash at the end."""
-    found = {one.value("directory") for one in (original.cib.resources if original.cib else ())
+    found = {one.value("directory") for one in (config.cib.resources if config.cib else ())
              if one.type == "Filesystem"}
-    found |= {word.split("::")[2] for _, word in _words(original) if word.startswith("Filesystem::")
+    found |= {word.split("::")[2] for _, word in _words(config) if word.startswith("Filesystem::")
               and word.count("::") > 1}
-    if original.cluster_conf is not None:
-        found |= {one.get("mountpoint") for one in original.cluster_conf[1].walk()}
+    if config.cluster_conf is not None:
+        found |= {one.get("mountpoint") for one in config.cluster_conf[1].walk()}
     return {one.rstrip("/") for one in found} - {""}
 
 
-def _words(original: Original) -> Iterator[tuple[str, str]]:
+def _words(config: SourceConfig) -> Iterator[tuple[str, str]]:
     """(line, word) of each haresources."""
-    return ((one.at_word(line, word), word) for one in original.haresources for line, words in one.lines
+    return ((one.at_word(line, word), word) for one in config.haresources for line, words in one.lines
             for word in words)
 
 
-def _uses_drbd(original: Original) -> bool:
+def _uses_drbd(config: SourceConfig) -> bool:
     # DRBD 9 promotes itself where its device is mounted
-    return (any(one.type == "drbd" or one.value("device").startswith("/dev/drbd") for one in original.cib.resources)
-            if original.cib else False) or any(
-        word.startswith("drbddisk::") for _, word in _words(original)) or (
-        original.cluster_conf is not None and any(one.tag == "drbd" for one in original.cluster_conf[1].walk()))
+    return (any(one.type == "drbd" or one.value("device").startswith("/dev/drbd") for one in config.cib.resources)
+            if config.cib else False) or any(
+        word.startswith("drbddisk::") for _, word in _words(config)) or (
+        config.cluster_conf is not None and any(one.tag == "drbd" for one in config.cluster_conf[1].walk()))
 
 
 @rule("drbd-not-fenced", "drbd.conf(5), fencing and fence-peer; DRBD user's guide, Using resource-level fencing",
       BY_REPLICATION)
-def not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
+def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A peer that does not know that it is outdated is promoted."""
-    for one in mirrors(original) if _uses_drbd(original) else ():
+    for one in mirrors(config) if _uses_drbd(config) else ():
         if one.is_stacked:
             continue  # nobody fails over to the third place by himself
         policy = one.value(("disk", "net"), "fencing")
@@ -120,30 +120,30 @@ def not_fenced(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("dopd-missing", "DRBD user's guide 8.3, Using dopd: respawn and apiauth in ha.cf", BY_REPLICATION)
-def without_dopd(original: Original, _budget: float) -> Iterator[Finding]:
+def without_dopd(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A handler that asks a daemon which nobody starts."""
-    asks = list(dict.fromkeys(file.at(told) for one in mirrors(original) for file, told in one.all(
+    asks = list(dict.fromkeys(file.at(told) for one in mirrors(config) for file, told in one.all(
         ("handlers",), "fence-peer", "outdate-peer") if "drbd-peer-outdater" in told.value))
-    beats = [one for one in original.files if one.kind == "ha.cf"]
+    beats = [one for one in config.files if one.kind == "ha.cf"]
     if asks and not any(re.search(r"^\s*respawn\s.*\bdopd\b", one.source.text, re.MULTILINE) for one in beats):
         why = "and no ha.cf starts it (respawn)" if beats else "which belongs to heartbeat, and there is none"
         yield at(*asks, text=f"drbd-peer-outdater asks dopd, {why}: the peer is never marked as outdated")
 
 
 @rule("drbd-hosts", "drbd.conf(5): on HOST, as uname -n says; address", BY_LOSS)
-def hosts(original: Original, _budget: float) -> Iterator[Finding]:
+def hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that DRBD does not find on one of two nodes, or that is at the other's address."""
-    members = {short_name(name) for name in original.members}
-    for one in mirrors(original) if _uses_drbd(original) else ():
+    members = {short_name(name) for name in config.members}
+    for one in mirrors(config) if _uses_drbd(config) else ():
         sections = [on for on in one.block.all("on") if on.body is not None]
         names = {short_name(name) for on in sections for name in on.words[1:]}
-        if len(members) == len(sections) > 1 and names & members and members - names and not misspelt(original):
+        if len(members) == len(sections) > 1 and names & members and members - names and not misspelt(config):
             strange = next((on for on in sections if short_name(on.value) not in members), sections[-1])
             what = "is there twice" if short_name(strange.value) in members else "is no node of the cluster"
             yield at(one.file.at(strange), text=f"{one.block.value}: {strange.value} {what}, and "
                                                 f"{' '.join(members - names)} has no section: DRBD does not start "
                                                 "there")
-        exact = {name for name in original.members if original.ha_cf}
+        exact = {name for name in config.members if config.ha_cf}
         for on in sections:
             if exact and on.value not in exact and short_name(on.value) in members:
                 yield at(one.file.at(on), text=f"{one.block.value}: DRBD knows {on.value} by what uname -n says, "
@@ -165,30 +165,30 @@ def hosts(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-unknown", "drbd.conf(5): resource, device", BY_LOSS)
-def unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A mirror, or the device of one, that no file of DRBD's has; some of these may not have been handed over."""
-    blocks = [one.block for one in mirrors(original)]
-    told = [one.parameters["drbd_resource"] for one in (original.cib.resources if original.cib else ())
+    blocks = [one.block for one in mirrors(config)]
+    told = [one.parameters["drbd_resource"] for one in (config.cib.resources if config.cib else ())
             if one.type == "drbd" and "drbd_resource" in one.parameters]
-    told += [(word.partition("::")[2], place) for place, word in _words(original) if word.startswith("drbddisk::")]
+    told += [(word.partition("::")[2], place) for place, word in _words(config) if word.startswith("drbddisk::")]
     known, named = {one.words[1] for one in blocks}, {name for name, _ in told}
     for name in sorted(named - known) if known - named else ():
         yield at(*(place for one, place in told if one == name),
                  text=f"there is no DRBD resource {name} (but {', '.join(sorted(known - named))})")
     devices = {device for one in blocks for device in devices_of(one)}
-    for device in dict.fromkeys(one for one, _, _ in mounts(original)) if blocks and named <= known else ():
+    for device in dict.fromkeys(one for one, _, _ in mounts(config)) if blocks and named <= known else ():
         if re.match(r"/dev/drbd(\d|_|/by-res/)", device) and device not in devices:
-            yield at(*(place for one, _, place in mounts(original) if one == device),
+            yield at(*(place for one, _, place in mounts(config) if one == device),
                      text=f"{device} is the device of no DRBD resource ({', '.join(sorted(known))}): it can't be "
                           "mounted")
 
 
 @rule("drbd-not-unfenced", "DRBD user's guide, Using resource-level fencing: after-resync-target, unfence-peer",
       BY_RETURN)
-def not_unfenced(original: Original, _budget: float) -> Iterator[Finding]:
+def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The constraint by which the outdated peer was banned stays when it is up to date again."""
     places: dict[str, list[str]] = {}
-    for one in mirrors(original):
+    for one in mirrors(config):
         handlers = [told for told in one.all(("handlers",), "fence-peer") if "crm-fence-peer" in told[1].value]
         freed = one.all(("handlers",), "unfence-peer", "after-resync-target")
         if handlers and not any("unfence" in told.value for _, told in freed):
@@ -199,10 +199,10 @@ def not_unfenced(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-protocol", "drbd.conf(5), protocol", BY_REPLICATION)
-def protocol(original: Original, _budget: float) -> Iterator[Finding]:
+def protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A write is acknowledged before the peer has it."""
     places: dict[str, list[str]] = {}
-    for one in mirrors(original):
+    for one in mirrors(config):
         told = one.all(("", "net"), "protocol")
         # the copy at a third place is far away, and nobody fails over to it by himself
         if told and told[-1][1].value.upper() in ("A", "B") and not one.is_stacked:
@@ -213,15 +213,15 @@ def protocol(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("drbd-two-primaries", "drbd.conf(5), allow-two-primaries", BY_REPLICATION)
-def two_primaries(original: Original, _budget: float) -> Iterator[Finding]:
+def two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Both may be promoted, and the file system is not made for it."""
-    mounted = {device: fstype for device, fstype, _ in mounts(original)}
-    for one in mirrors(original):
+    mounted = {device: fstype for device, fstype, _ in mounts(config)}
+    for one in mirrors(config):
         told = one.all(("net",), "allow-two-primaries")
         if not told or told[-1][1].value.lower() == "no":
             continue
         types = {mounted[device] for device in devices_of(one.block) if device in mounted}
-        parts = original.cib.resources if original.cib else []
+        parts = config.cib.resources if config.cib else []
         if not types and any(one.agent == "ocf:linbit:drbd" for one in parts) and not any(
                 one.type in ("VirtualDomain", "Xen", "controld") for one in parts):
             yield at(told[-1][0].at(told[-1][1]),
@@ -235,21 +235,21 @@ def two_primaries(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("database-not-durable", "the database's manual: fsync, synchronous_commit, innodb_flush_log_at_trx_commit",
       "the active node loses its power while records are written")
-def durable(original: Original, _budget: float) -> Iterator[Finding]:
+def durable(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Records are acknowledged that are on no disk."""
     off = ("off", "false", "no", "0")
     lossy = {"fsync": off, "full_page_writes": off, "innodb_doublewrite": off, "sync_binlog": ("0",),
              "synchronous_commit": ("off",),
              "innodb_flush_log_at_trx_commit": ("0", "2"), "innodb_flush_method": ("nosync", "littlesync"),
              "appendfsync": off}
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         if one.type == "exportfs" and "async" in re.split(r"[,\s]+", one.value("options")):
             yield at(one.parameters["options"][1], text=f"{one.id}: async: a write is acknowledged before it is on the "
                                                         "disk: a power cut loses it, and clients don't know")
-    if original.cib and any(one.type == "galera" for one in original.cib.resources):
+    if config.cib and any(one.type == "galera" for one in config.cib.resources):
         # the other nodes have it
         lossy = {word: values for word, values in lossy.items() if not word.startswith("innodb")}
-    for source, number, line in lines(original.own):
+    for source, number, line in lines(config.own):
         match = re.match(r"\s*([\w-]+)\s*=?\s*'?([\w.-]+)'?\s*(#.*)?$", line)
         if re.match(r"\s*skip[-_]innodb[-_]doublewrite\b", line):
             yield at(source.at(number), text="pages are written once: one that was half written when the power went is "
@@ -261,15 +261,15 @@ def durable(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("mount-loses-writes", "mount(8), nfs(5): soft; ext4(5), xfs(5): barrier", "the active node loses its power while "
       "records are written")
-def options(original: Original, _budget: float) -> Iterator[Finding]:
+def options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Options by which a write is lost without a word."""
     told = [(one.parameters["options"][1], one.value("fstype"), one.value("options"))
-            for one in (original.cib.resources if original.cib else ())
+            for one in (config.cib.resources if config.cib else ())
             if one.type == "Filesystem" and "options" in one.parameters]
-    told += [(place, fstype, options) for place, word in _words(original) if word.startswith("Filesystem::")
+    told += [(place, fstype, options) for place, word in _words(config) if word.startswith("Filesystem::")
              for _, _, _, fstype, options, *_ in [[*word.split("::"), "", "", ""]]]
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         told += [(source.at(one.line), one.get("fstype") or one.tag, one.get("options")) for one in root.walk()
                  if one.tag in ("fs", "netfs", "clusterfs")]
     for place, fstype, text in told:
@@ -283,12 +283,12 @@ def options(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("mounted-from-itself", "nfs(5); the kernel's NFS server: a mount from its own node may never end", BY_LOSS)
-def from_itself(original: Original, _budget: float) -> Iterator[Finding]:
+def from_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that mounts what it, or who takes its place, exports."""
-    there = floating_anywhere(original)
-    told = [(place, device) for device, _, place in mounts(original)]
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    there = floating_anywhere(config)
+    told = [(place, device) for device, _, place in mounts(config)]
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         told += [(source.at(one.line), f"{one.get('host')}:") for one in root.walk() if one.tag == "netfs"]
     for place, device in told:
         host = device.partition(":")[0]

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Finding, at, rule
-from fenceline.config.adopt.handed import Handed, lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.adopt.handed import InputFile, lines
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 
 #: Whom a replica is to follow.
@@ -25,45 +25,45 @@ _PORTS = ((r"(?:redis|valkey)-cli\b", r"\s-p\s*(\d+)", r"(?:redis|valkey).*\.con
 
 
 @rule("replica-follows-itself", "redis.conf: replicaof; MySQL: CHANGE MASTER TO, MASTER_HOST", BY_LOSS)
-def itself(original: Original, _budget: float) -> Iterator[Finding]:
+def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that are both told to follow the same one, which is one of them."""
     # a pair that is switched has nobody else to follow
-    switched = any(_PROMOTES.search(one.source.text) for one in original.own)
-    moved, own = floating_anywhere(original), own_addresses(original)
+    switched = any(_PROMOTES.search(one.source.text) for one in config.own)
+    moved, own = floating_anywhere(config), own_addresses(config)
     told: dict[str, dict[str, str]] = {}
-    for one in (one for one in original.own if one.node):
+    for one in (one for one in config.own if one.node):
         for source, number, line in lines([one]):
             if match := _FOLLOWS.search(line):
                 told.setdefault(match[1], {})[one.node] = source.at(number)
     for address, places in told.items():
-        if len(places) == len(original.members) > 1 and address not in moved and (switched or address in own):
+        if len(places) == len(config.members) > 1 and address not in moved and (switched or address in own):
             yield at(*places.values(), text=f"{' and '.join(places)} follow {address}, which is one of them: that one "
                                             "follows itself, and gets nothing from the other")
 
 
 @rule("replica-without-password", "redis.conf: requirepass, masterauth", BY_LOSS)
-def without_password(original: Original, _budget: float) -> Iterator[Finding]:
+def without_password(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that the promoted one sends away."""
-    if original.cib is None and any(re.search(r"\b(replicaof|slaveof)\s", one.source.text, re.IGNORECASE)
-                                    for one in original.own):
-        for source, number, line in lines(original.own):
+    if config.cib is None and any(re.search(r"\b(replicaof|slaveof)\s", one.source.text, re.IGNORECASE)
+                                    for one in config.own):
+        for source, number, line in lines(config.own):
             if re.match(r"requirepass\s", line) and not re.search(r"^masterauth\s", source.text, re.MULTILINE):
                 yield at(source.at(number), text="requirepass without masterauth: replicas are sent away by the "
                                                  "promoted one, and have none of its records")
 
 
-def _listens(original: Original, files: str, says: str, usual: str) -> tuple[list[Handed], set[str]]:
+def _listens(config: SourceConfig, files: str, says: str, usual: str) -> tuple[list[InputFile], set[str]]:
     """(the daemon's own files, the ports that they say)."""
-    mine = [one for one in original.own if re.fullmatch(files, one.base)]
+    mine = [one for one in config.own if re.fullmatch(files, one.base)]
     return mine, {port for one in mine for port in re.findall(says, one.source.text, re.MULTILINE)} or {usual}
 
 
 @rule("check-asks-other-port", "the client's manual: the port; the daemon's own file", BY_KILL)
-def other_port(original: Original, _budget: float) -> Iterator[Finding]:
+def other_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check by a database's client on a port that the database has not."""
-    for client, asks, files, says, usual in _PORTS if original.cib is None else ():
-        mine, ports = _listens(original, files, says, usual)
-        for source, number, line in lines(original.files if mine else ()):
+    for client, asks, files, says, usual in _PORTS if config.cib is None else ():
+        mine, ports = _listens(config, files, says, usual)
+        for source, number, line in lines(config.files if mine else ()):
             is_local = line.lstrip()[:1] != "#" and re.search(r"127\.0\.0\.1|localhost|^(?!.*\s-h)", line)
             match = re.search(rf"{client}[^;&|]*?{asks}", line) if is_local else None
             if match and match[1] not in (*ports, *_IN_FRONT):

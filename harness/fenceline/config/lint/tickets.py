@@ -6,18 +6,18 @@ import re
 from collections.abc import Iterator, Mapping
 
 from fenceline.config.adopt.fencetimes import usual_fencing
-from fenceline.config.adopt.finding import BY_NOTHING, Finding, at, cib_rule, rule
-from fenceline.config.adopt.handed import Handed
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_NOTHING, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.handed import InputFile
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import Told
 from fenceline.config.convert.cibvalues import seconds
 
 _SITES = "the ticket goes to the other site (which is not here)"
 
 
-def booth_files(original: Original) -> Iterator[tuple[Handed, dict[str, list[Told]], dict[str, dict[str, Told]]]]:
+def booth_files(config: SourceConfig) -> Iterator[tuple[InputFile, dict[str, list[Told]], dict[str, dict[str, Told]]]]:
     """(file, {word: its values}, {ticket: {word: value}}) of each of booth's own files."""
-    for one in original.own:
+    for one in config.own:
         members: dict[str, list[Told]] = {}
         tickets: dict[str, dict[str, Told]] = {}
         usual: dict[str, Told] = {}
@@ -41,18 +41,18 @@ def booth_files(original: Original) -> Iterator[tuple[Handed, dict[str, list[Tol
 
 
 @cib_rule("ticket-policy", "Pacemaker Explained, rsc_ticket: loss-policy", _SITES)
-def policy(original: Original, _budget: float) -> Iterator[Finding]:
+def policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that goes on when its site has lost the ticket."""
-    for one in original.cib.constraints("rsc_ticket"):
+    for one in config.cib.constraints("rsc_ticket"):
         if one.get("loss-policy").lower() == "freeze":
-            yield at(original.cib.at(one), text=f"{one.get('id')}: loss-policy=freeze: what runs goes on without the "
+            yield at(config.cib.at(one), text=f"{one.get('id')}: loss-policy=freeze: what runs goes on without the "
                                                 "ticket, while the site that gets it starts the same")
 
 
 @cib_rule("ticket-of-a-part", "Pacemaker Explained, rsc_ticket: rsc; groups", _SITES)
-def of_a_part(original: Original, _budget: float) -> Iterator[Finding]:
+def of_a_part(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What stands before it in the group needs no ticket: it runs at both sites."""
-    cib = original.cib
+    cib = config.cib
     waits = {name for one in cib.constraints("rsc_ticket") for name in cib.located(one)}
     for one in cib.constraints("rsc_ticket"):
         for name in sorted(cib.located(one)):
@@ -64,26 +64,26 @@ def of_a_part(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("ticket-unknown", "boothd(8): ticket", _SITES)
-def unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ticket that nobody hands out."""
-    known = {name for _, _, tickets in booth_files(original) for name in tickets}
-    for one in original.cib.constraints("rsc_ticket"):
+    known = {name for _, _, tickets in booth_files(config) for name in tickets}
+    for one in config.cib.constraints("rsc_ticket"):
         if known and one.get("ticket") not in known:
-            yield at(original.cib.at(one), text=f"{one.get('id')}: booth has no ticket {one.get('ticket')} (it has "
+            yield at(config.cib.at(one), text=f"{one.get('id')}: booth has no ticket {one.get('ticket')} (it has "
                                                 f"{', '.join(sorted(known))}): what waits for it never starts")
-    there = {one.get("id") for block in original.cib.root.all("resources") for one in block.walk()}
-    for _, _, tickets in booth_files(original):
+    there = {one.get("id") for block in config.cib.root.all("resources") for one in block.walk()}
+    for _, _, tickets in booth_files(config):
         for told in {value.place: value for values in tickets.values() for value in values.values()}.values():
             match = re.search(r"service-runnable\s+([\w.-]+)", told.value)
-            if match and match[1] not in there and any(one.type == "booth-site" for one in original.cib.resources):
+            if match and match[1] not in there and any(one.type == "booth-site" for one in config.cib.resources):
                 yield at(told.place, text=f"there is no resource {match[1]}: the handler says that it can't run here, "
                                           "and the ticket is never fetched")
 
 
 @rule("booth-members", "boothd(8): sites and arbitrators: an odd number", _SITES)
-def members(original: Original, _budget: float) -> Iterator[Finding]:
+def members(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two sites that can't outvote each other."""
-    for _, told, _ in booth_files(original):
+    for _, told, _ in booth_files(config):
         seen: dict[str, str] = {}
         for one in (one for members_ in told.values() for one in members_):
             if (first := seen.setdefault(one.value, one.place)) != one.place:
@@ -107,10 +107,10 @@ def _renewed(told: Mapping[str, str]) -> tuple[float, float]:
 
 
 @rule("booth-times", "boothd(8): expire, renewal-freq, timeout, retries", _SITES)
-def times(original: Original, _budget: float) -> Iterator[Finding]:
+def times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ticket that runs out while its renewal is still tried, or before it is. Where both take the same time, as in
     booth's own example, it is a remark."""
-    for _, _, tickets in booth_files(original):
+    for _, _, tickets in booth_files(config):
         for name, told in tickets.items():
             values = {word: told[word].value if word in told else usual for word, usual in _USUAL.items()}
             tries, renewal = _renewed(values)
@@ -129,9 +129,9 @@ def times(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("booth-differs", "boothd(8): booth.conf is the same on all sites and arbitrators", BY_NOTHING)
-def differ(original: Original, _budget: float) -> Iterator[Finding]:
+def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Sites that have agreed on different things."""
-    files = list(booth_files(original))
+    files = list(booth_files(config))
     for one, told, tickets in files[1:]:
         first, there, others = files[0]
         words = [(word, value) for word in ("site", "arbitrator") for value in told.get(word, ())]
@@ -148,7 +148,7 @@ def differ(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("booth-by-its-ticket", "boothd(8): its own service needs no ticket, and has the site's address", _SITES)
-def by_its_ticket(original: Original, _budget: float) -> Iterator[Finding]:
+def by_its_ticket(original: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who hands the tickets out waits for one, or is at another address than the others think."""
     cib = original.cib
     booths = {one.unit for one in cib.resources if one.type == "booth-site"}
@@ -177,10 +177,10 @@ def by_its_ticket(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("booth-acquire-after", "boothd(8): acquire-after", _SITES)
-def acquire(original: Original, _budget: float) -> Iterator[Finding]:
+def acquire(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The other site begins while this one still stops."""
-    needs, how = usual_fencing(original)
-    for _, _, tickets in booth_files(original):
+    needs, how = usual_fencing(config)
+    for _, _, tickets in booth_files(config):
         for name, told in tickets.items():
             wait = seconds(told["acquire-after"].value if "acquire-after" in told else "0") or 0.0
             if not wait:

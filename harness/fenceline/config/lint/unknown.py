@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import ADDRESSES
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_LOSS, BY_STANDBY, Finding, at, cib_rule, rule
+from fenceline.config.adopt.finding import BY_LOSS, BY_STANDBY, Diagnostic, at, cib_rule, rule
 from fenceline.config.adopt.handed import SERVICE, lines
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.convert.names import is_address
 from fenceline.config.convert.xmltree import Element
@@ -20,21 +20,21 @@ from fenceline.config.lint.spelling import misspelt
 from fenceline.config.lint.storage import mounts
 
 
-def strange_nodes(original: Original, constraint: Element) -> list[str]:
+def strange_nodes(config: SourceConfig, constraint: Element) -> list[str]:
     """The nodes that ``constraint`` names, and the cluster has not."""
-    known = original.known_nodes
+    known = config.known_nodes
     named = [constraint.get("node"), *(one.get("value") for one in constraint.walk()
                                        if one.get("attribute") == "#uname" and one.get("operation") == "eq")]
     return [name for name in named if name and known and name.lower() not in known]
 
 
 @cib_rule("constraint-unknown", "Pacemaker Explained, constraints: one of what there is not has no effect", BY_STANDBY)
-def constraints(original: Original, _budget: float) -> Iterator[Finding]:
+def constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A name that was spelt otherwise, or has gone."""
-    cib = original.cib
+    cib = config.cib
     known = {one.get("id"): one for block in cib.root.all("resources", "tags") for one in block.walk() if one.get("id")}
     lines = cib.source.text.splitlines()
-    told = (re.match(r"[^:]+:(\d+): ", note) for note in original.unread)
+    told = (re.match(r"[^:]+:(\d+): ", note) for note in config.unread)
     unread = [lines[int(match[1]) - 1] for match in told if match and int(match[1]) <= len(lines)]
     named: dict[str, list[Element]] = {}
     for one in (one for block in cib.original.all("constraints") for one in block.children):
@@ -55,11 +55,11 @@ def constraints(original: Original, _budget: float) -> Iterator[Finding]:
         gone[name] = users
     for one in cib.constraints("rsc_location"):
         nodes = [] if any(one.get("id") == user.get("id") for users in gone.values() for user in users) else \
-            strange_nodes(original, one)
+            strange_nodes(config, one)
         if nodes:
             inner = [cib.at(part) for part in one.walk() if part.get("value") in nodes]
             yield at(*inner, cib.at(one), text=f"{one.get('id')}: there is no node {' and no '.join(nodes)} (but "
-                                               f"{', '.join(original.members)}): it has no effect")
+                                               f"{', '.join(config.members)}): it has no effect")
 
 
 #: Parameters without which an agent does not start, as its metadata says.
@@ -74,9 +74,9 @@ _MUST = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"), "LVM-activat
 
 
 @cib_rule("parameter-missing", "the agent's metadata: required parameters; resource templates", BY_LOSS)
-def missing(original: Original, _budget: float) -> Iterator[Finding]:
+def missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that does not start as it is not told enough, and a template that there is not."""
-    cib = original.cib
+    cib = config.cib
     known = [one.get("id") for one in cib.original.walk() if one.tag == "template"]
     there = f" (but {', '.join(known)})" if known else ""
     for one in cib.original.walk():
@@ -86,17 +86,17 @@ def missing(original: Original, _budget: float) -> Iterator[Finding]:
     for one in cib.resources:
         names = [name for name in _MUST.get(one.type, ()) if name not in one.parameters
                  and one.provider in ("heartbeat", "linbit", "pacemaker", "suse")
-                 and not _is_told(original, one, name)]
+                 and not _is_told(config, one, name)]
         # a word that is nearly so is told by its own rule
-        if names and not set(names) & misspelt(original).keys():
+        if names and not set(names) & misspelt(config).keys():
             yield at(one.place, *(place for _, place in list(one.parameters.values())[:1]),
                      text=f"{one.id} ({one.agent}) must be told {', '.join(names)}, and is not: it never starts")
 
 
-def _is_told(original: Original, one: Primitive, name: str) -> bool:
+def _is_told(config: SourceConfig, one: Primitive, name: str) -> bool:
     """Whether ``one`` is told ``name`` by a variable that nobody knows here."""
     return any(note.startswith(f"{one.place}: ") and re.search(rf" {name}=[^ ]*\$", note)
-               for note in original.unread)
+               for note in config.unread)
 
 
 #: Four numbers with dots between them; a version has letters, or more or less of them.
@@ -104,15 +104,15 @@ _FOUR = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
 
 
 @rule("address-wrong", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", BY_LOSS)
-def addresses(original: Original, _budget: float) -> Iterator[Finding]:
+def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A floating address that no card takes."""
-    told = [(one.value("ip"), one.parameters["ip"][1]) for one in (original.cib.resources if original.cib else ())
+    told = [(one.value("ip"), one.parameters["ip"][1]) for one in (config.cib.resources if config.cib else ())
             if one.type in ADDRESSES and "ip" in one.parameters]
-    if original.cluster_conf is not None:
-        source, root = original.cluster_conf
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
         told += [(one.get("address"), source.at(one.line)) for one in root.walk() if one.tag == "ip"
                  and one.get("address")]
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         mask = one.value("cidr_netmask")
         if one.type in ADDRESSES and ":" not in one.value("ip") and mask.isdigit() and int(mask) > 32:
             yield at(one.parameters["cidr_netmask"][1], text=f"{one.id}: cidr_netmask {mask} is no mask: it is up to "
@@ -129,11 +129,11 @@ def addresses(original: Original, _budget: float) -> Iterator[Finding]:
         if not is_address(text.partition("/")[0]):
             yield at(place, text=f"{text} is no address: it is never there")
     known = {text.partition("/")[0] for text, _ in told}
-    for source, number, line in lines(one for one in original.files if one.kind != SERVICE):
+    for source, number, line in lines(one for one in config.files if one.kind != SERVICE):
         for text in _FOUR.findall(line.partition("#")[0]):
             if text not in known and not is_address(text):
                 yield at(source.at(number), text=f"{text} is no address: each number of it is up to 255")
-    masked = [*told, *_masked(original)]
+    masked = [*told, *_masked(config)]
     networks = [net for text, _ in masked if "/" in text and (net := ipv4_network(text))]
     for text, place in masked:
         # one without a mask has that of the network that it is in
@@ -144,15 +144,15 @@ def addresses(original: Original, _budget: float) -> Iterator[Finding]:
             yield at(place, text=f"{address} is {what}: no host can have it, and nobody reaches the service there")
 
 
-def _masked(original: Original) -> Iterator[tuple[str, str]]:
+def _masked(config: SourceConfig) -> Iterator[tuple[str, str]]:
     """(a floating address with its mask, its place), but for those of cluster.conf."""
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         if one.type in ADDRESSES and "ip" in one.parameters:
             yield f"{one.value('ip')}/{one.value('cidr_netmask')}", one.parameters["ip"][1]
-    for file in original.keepalived:
+    for file in config.keepalived:
         yield from ((address.name, file.at(address)) for block in file.root.all("vrrp_instance")
                     for address in block.inside(*MOVES))
-    for file in original.haresources:  # IPaddr::ADDRESS/MASK/CARD, or without its agent
+    for file in config.haresources:  # IPaddr::ADDRESS/MASK/CARD, or without its agent
         yield from (("/".join(word.rpartition("::")[2].split("/")[:2]), file.at_word(line, word))
                     for line, words in file.lines for word in words[1:])
 
@@ -180,10 +180,10 @@ _ON_DISKS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs2", "ocfs2", "reiserfs"
 
 
 @rule("disk-misspelt", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", BY_LOSS)
-def disks(original: Original, _budget: float) -> Iterator[Finding]:
+def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system, or a name of iSCSI's, that there is not."""
-    source, root = original.cluster_conf or (None, None)
-    told = list(mounts(original))
+    source, root = config.cluster_conf or (None, None)
+    told = list(mounts(config))
     told += [(one.get("name"), one.get("fstype"), source.at(one.line)) for one in (root.walk() if root else ())
              if one.tag in ("fs", "clusterfs", "netfs")]
     for device, fstype, place in told:
@@ -194,7 +194,7 @@ def disks(original: Original, _budget: float) -> Iterator[Finding]:
             yield at(place, text=f"{device} is another machine's, and {fstype} is of a disk: it can't be mounted")
         elif device.startswith("/dev/") and fstype in ("nfs", "nfs4", "cifs"):
             yield at(place, text=f"{device} is a disk, and {fstype} another machine's: it can't be mounted")
-    for one in original.cib.resources if original.cib else ():
+    for one in config.cib.resources if config.cib else ():
         target = one.value("target") or one.value("iqn")
         if one.type in ("iscsi", "iSCSITarget") and re.match(r"(?!iqn)\w{2,4}\.\d{4}-\d\d\.", target):
             yield at(one.parameters["target" if "target" in one.parameters else "iqn"][1],

@@ -6,16 +6,16 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, BY_NOTHING, Finding, at, rule
-from fenceline.config.adopt.original import File, Original
+from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, BY_NOTHING, Diagnostic, at, rule
+from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
 
 #: Words of a virtual server that are the same on both directors, and how else they may be called.
 _ALIKE = {"sorry_server": (), "persistence_timeout": (), "lb_algo": ("lvs_sched",), "quorum": ()}
 
 
-def _virtual(original: Original) -> Iterator[tuple[File, Directive]]:
-    return ((one, server) for one in original.keepalived for server in one.root.all("virtual_server"))
+def _virtual(config: SourceConfig) -> Iterator[tuple[File, Directive]]:
+    return ((one, server) for one in config.keepalived for server in one.root.all("virtual_server"))
 
 
 def _weight(real: Directive) -> int:
@@ -24,9 +24,9 @@ def _weight(real: Directive) -> int:
 
 
 @rule("pool-never-up", "keepalived.conf(5), virtual_server: quorum is of the servers' weights", BY_DEATH)
-def never_up(original: Original, _budget: float) -> Iterator[Finding]:
+def never_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A pool that wants more than all its servers together, or that has nobody when they are lost."""
-    for one, server in _virtual(original):
+    for one, server in _virtual(config):
         reals = list(server.all("real_server"))
         wanted, there = server.last("quorum"), sum(map(_weight, reals))
         if wanted is not None and wanted.value.isdigit() and int(wanted.value) > there:
@@ -39,11 +39,11 @@ def never_up(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("asked-by-tcp", "keepalived.conf(5), virtual_server: protocol", BY_LOSS)
-def by_tcp(original: Original, _budget: float) -> Iterator[Finding]:
+def by_tcp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Pages and mail by UDP. HTTP/3 is, beside the same port by TCP."""
-    others = {server.words for _, server in _virtual(original) if not (told := server.last("protocol"))
+    others = {server.words for _, server in _virtual(config) if not (told := server.last("protocol"))
               or told.value.upper() == "TCP"}
-    for one, server in _virtual(original):
+    for one, server in _virtual(config):
         told = server.last("protocol")
         checks = {inner.name for inner in server.inside("real_server")}
         if told and told.value.upper() == "UDP" and server.words not in others and checks & {
@@ -53,9 +53,9 @@ def by_tcp(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("server-left-out", "keepalived.conf(5), real_server: weight", BY_DEATH)
-def left_out(original: Original, _budget: float) -> Iterator[Finding]:
+def left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that was taken out of the pool, and left so."""
-    for one, server in _virtual(original):
+    for one, server in _virtual(config):
         reals = list(server.all("real_server"))
         for real in reals:
             if _weight(real) == 0 and any(map(_weight, reals)):
@@ -64,9 +64,9 @@ def left_out(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("checked-elsewhere", "keepalived.conf(5), real_server: connect_port", BY_DEATH)
-def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
+def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of several servers one that is asked on another port than all others."""
-    for one, server in _virtual(original):
+    for one, server in _virtual(config):
         asked = {id(real): (port.value if (port := next((told for check in real.body or () if (
             told := check.last("connect_port"))), None)) else "", port) for real in server.all("real_server")
             if real.body is not None}
@@ -80,9 +80,9 @@ def elsewhere(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("checks-another", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", BY_DEATH)
-def another(original: Original, _budget: float) -> Iterator[Finding]:
+def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server that is in the pool as long as another one lives."""
-    for one, server in _virtual(original):
+    for one, server in _virtual(config):
         reals = {real.words[1] for real in server.all("real_server") if len(real.words) > 1}
         for real in server.all("real_server"):
             for told in (told for check in real.body or () if check.body
@@ -94,10 +94,10 @@ def another(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("group-of-servers-unknown", "keepalived.conf(5), virtual_server_group", BY_LOSS)
-def group_unknown(original: Original, _budget: float) -> Iterator[Finding]:
+def group_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server of a group that there is not."""
-    known = {group.value for one in original.keepalived for group in one.root.all("virtual_server_group")}
-    for one, server in _virtual(original):
+    known = {group.value for one in config.keepalived for group in one.root.all("virtual_server_group")}
+    for one, server in _virtual(config):
         if server.words[1:2] == ("group",) and len(server.words) > 2 and server.words[2] not in known:
             yield at(one.at(server), text=f"there is no virtual_server_group {server.words[2]} (but "
                                           f"{', '.join(sorted(known)) or 'none'}): nobody answers for its addresses")
@@ -116,9 +116,9 @@ def _pools(file: File) -> dict[tuple[tuple[str, ...], str], tuple[str, frozenset
 
 
 @rule("virtual-servers-differ", "keepalived.conf(5): the same virtual_server on all directors", BY_NOTHING)
-def differ(original: Original, _budget: float) -> Iterator[Finding]:
+def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Directors that send clients elsewhere after a failover."""
-    first, *others = [one for one in original.keepalived if any(True for _ in one.root.all("vrrp_instance"))] or (None,)
+    first, *others = [one for one in config.keepalived if any(True for _ in one.root.all("vrrp_instance"))] or (None,)
     for other in others:
         mine, theirs = _pools(first), _pools(other)
         changed = [key for key in dict.fromkeys((*mine, *theirs))
@@ -128,7 +128,7 @@ def differ(original: Original, _budget: float) -> Iterator[Finding]:
                      text=f"virtual_server {', '.join(' '.join(words) for words, _ in changed)}: not the same real "
                           "servers on both directors: after a failover clients are sent elsewhere, or nowhere")
     seen: dict[tuple[tuple[str, ...], str], tuple[File, Directive]] = {}
-    for one, server in _virtual(original):
+    for one, server in _virtual(config):
         first, its = seen.setdefault(_named(server), (one, server))
         for word, others in _ALIKE.items() if first is not one else ():
             here, there = server.last(word, *others), its.last(word, *others)
@@ -139,11 +139,11 @@ def differ(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("real-server-answers-arp", "LVS-HOWTO, LVS-DR: arp_ignore, arp_announce; ip_forward of a director", BY_LOSS)
-def arp(original: Original, _budget: float) -> Iterator[Finding]:
+def arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Real servers that take the address from the director, or a director that passes nothing on."""
-    kinds = {told.value.upper() for _, server in _virtual(original) if (told := server.last("lb_kind", "lvs_method"))}
+    kinds = {told.value.upper() for _, server in _virtual(config) if (told := server.last("lb_kind", "lvs_method"))}
     wanted = {"arp_ignore": kinds & {"DR", "TUN"}, "arp_announce": kinds & {"DR", "TUN"}, "ip_forward": kinds & {"NAT"}}
-    for one in original.own if kinds else ():
+    for one in config.own if kinds else ():
         lines = [(number, match) for number, line in enumerate(one.source.text.splitlines(), 1) if (match := re.match(
             r"\s*net\.ipv4\.(?:conf\.([\w-]+)\.)?(arp_ignore|arp_announce|ip_forward)\s*=\s*(\d)", line))]
         for number, match in lines:
@@ -157,9 +157,9 @@ def arp(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("sync-daemon-unknown", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", BY_LOSS)
-def sync_daemon(original: Original, _budget: float) -> Iterator[Finding]:
+def sync_daemon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Connections that are copied for an instance which there is not."""
-    for one in original.keepalived:
+    for one in config.keepalived:
         known = [block.value for block in one.root.all("vrrp_instance")]
         for told in (told for block in one.root.all("global_defs") for told in block.all("lvs_sync_daemon")):
             if len(told.words) > 2 and known and told.words[2] not in known:
@@ -169,9 +169,9 @@ def sync_daemon(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @rule("server-not-checked", "keepalived.conf(5), real_server: its checkers", BY_DEATH)
-def not_checked(original: Original, _budget: float) -> Iterator[Finding]:
+def not_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server that stays in the pool when it is dead, or is asked on a port that it has not."""
-    for one, server in _virtual(original):
+    for one, server in _virtual(config):
         kind = server.last("lb_kind", "lvs_method")
         for real in server.all("real_server"):
             if real.body is not None and not any(inner.name.endswith(("_CHECK", "_GET")) for inner in real.body):

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import GUESTS
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_MOVE, Finding, at, cib_rule, rule
-from fenceline.config.adopt.original import Original
+from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_MOVE, Diagnostic, at, cib_rule, rule
+from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.scripts import least
 from fenceline.config.convert.cibvalues import is_true, seconds
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
@@ -62,13 +62,13 @@ _UNITS = {"": 1024, "k": 1024, "m": 1024 ** 2, "g": 1024 ** 3}
 
 
 @cib_rule("value-voids", "Pacemaker Explained, cluster options; the agent's metadata", BY_LOSS)
-def values(original: Original, _budget: float) -> Iterator[Finding]:
+def values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A value that switches off what the cluster counts on."""
     for name, (wrong, why) in _PROPERTIES.items():
-        told = original.option(name)
+        told = config.option(name)
         if told is not None and re.fullmatch(wrong, told.value.strip().lower()):
             yield at(told.place, text=f"{name} is {told.value}: {why}")
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         for (type_, word), (wrong, why) in _PARAMETERS.items():
             if one.type == type_ and re.fullmatch(wrong, one.value(word).lower()):
                 yield at(one.parameters[word][1], text=f"{one.id}: {word} is {one.value(word)}: {why}")
@@ -77,30 +77,30 @@ def values(original: Original, _budget: float) -> Iterator[Finding]:
                 yield at(op.place, text=f"{one.id}: the timeout of {op.name} is {op.timeout:g}, and these are seconds: "
                                         "what hangs is waited for for hours")
     for word, (wrong, why) in _META.items():
-        told = {one.meta[word][1]: one.meta[word][0] for one in original.cib.resources if word in one.meta}
+        told = {one.meta[word][1]: one.meta[word][0] for one in config.cib.resources if word in one.meta}
         for place, value in told.items():
             if re.fullmatch(wrong, value.lower()):
                 yield at(place, text=f"{word} is {value}: {why}")
-    for one in original.cib.devices:
+    for one in config.cib.devices:
         for word, (wrong, why) in _DEVICES.items():
             if re.fullmatch(wrong, one.value(word).lower()):
                 yield at(one.parameters[word][1], text=f"{one.id}: {word} is {one.value(word)}: {why}")
 
 
 @cib_rule("shutdown-cut-short", "Pacemaker Explained, cluster options: shutdown-escalation", BY_MOVE)
-def cut_short(original: Original, _budget: float) -> Iterator[Finding]:
+def cut_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that leaves before what it runs has stopped."""
-    told = original.option("shutdown-escalation")
-    slow = max(((op.timeout, one.id) for one in original.cib.resources for op in one.ops("stop")), default=(0.0, ""))
+    told = config.option("shutdown-escalation")
+    slow = max(((op.timeout, one.id) for one in config.cib.resources for op in one.ops("stop")), default=(0.0, ""))
     if told is not None and 0 < (seconds(told.value) or 0.0) < slow[0]:
         yield at(told.place, text=f"shutdown-escalation is {told.value}, and {slow[1]} may take {slow[0]:g} s to stop: "
                                   "Pacemaker ends on that node before, and leaves it running")
 
 
 @rule("cman-value-voids", "the fencing agent's manual: action; cluster.conf(5): totem; ip.sh: monitor_link", BY_LOSS)
-def of_cman(original: Original, _budget: float) -> Iterator[Finding]:
+def of_cman(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The same in cluster.conf."""
-    source, root = original.cluster_conf or (None, None)
+    source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root is not None else ():
         for (tag, word), (wrong, why) in _CMAN.items():
             if one.tag == tag and re.fullmatch(wrong, one.get(word).lower()):
@@ -109,20 +109,20 @@ def of_cman(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("monitor-gives-up", "Pacemaker Explained, resource operations: timeout", BY_KILL)
-def gives_up(original: Original, _budget: float) -> Iterator[Finding]:
+def gives_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor that has no time to answer."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         for op in one.ops("monitor"):
             if op.says_timeout and 0 < op.timeout <= _LEAST and (one.kind == "systemd" or not least(
-                    original, one, "monitor")):  # of others the agent's advice holds
+                    config, one, "monitor")):  # of others the agent's advice holds
                 yield at(op.place, text=f"{one.id}: its monitor has {op.timeout:g} s: on a node that is busy for a "
                                         "moment a service that runs is taken for dead")
 
 
 @rule("not-announced", "keepalived.conf(5): garp_master_repeat, vrrp_garp_master_repeat", BY_LOSS)
-def announced(original: Original, _budget: float) -> Iterator[Finding]:
+def announced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Addresses of which the network is not told where they are now. Since 2.0.7 keepalived takes 1 for 0."""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for told in (told for block in one.root.all("global_defs", "vrrp_instance")
                      for told in block.all("garp_master_repeat", "vrrp_garp_master_repeat")):
             if told.value == "0":
@@ -132,9 +132,9 @@ def announced(original: Original, _budget: float) -> Iterator[Finding]:
 
 @rule("director-value-voids", "keepalived.conf(5): interface, accept, advert_int, script, enable_script_security",
       BY_LOSS)
-def of_directors(original: Original, _budget: float) -> Iterator[Finding]:
+def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Adverts that nobody hears, and a check that is gone after a start."""
-    for one in original.keepalived:
+    for one in config.keepalived:
         for block in one.root.all("vrrp_instance"):
             card = block.last("interface")
             if card is not None and card.value == "lo":  # those to unicast_peer leave by it, and are awaited there, too
@@ -153,25 +153,25 @@ def of_directors(original: Original, _budget: float) -> Iterator[Finding]:
 
 
 @cib_rule("route-by-itself", "ocf_heartbeat_Route(7): gateway", BY_LOSS)
-def route(original: Original, _budget: float) -> Iterator[Finding]:
+def route(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way out that leads to the cluster itself."""
-    own = own_addresses(original) | floating_anywhere(original)
-    for one in original.cib.resources:
+    own = own_addresses(config) | floating_anywhere(config)
+    for one in config.cib.resources:
         if one.type == "Route" and one.value("gateway") in own:
             yield at(one.parameters["gateway"][1], text=f"{one.id}: the gateway {one.value('gateway')} is the "
                                                         "cluster's own address: nothing gets out by it")
 
 
 @cib_rule("migration-void", "Pacemaker Explained, migrating resources: it may need nothing but clones", BY_MOVE)
-def migration(original: Original, _budget: float) -> Iterator[Finding]:
+def migration(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A machine that is to move while it runs, and whose disk can be on one node at a time."""
-    for one in original.cib.resources:
+    for one in config.cib.resources:
         if one.type not in GUESTS or not is_true(one.meta, "allow-migrate", False):
             continue
         # not all that is beside it: other guests are, where all nodes have the disk
-        near = {one.unit, *(its for told in original.cib.constraints("rsc_colocation")
-                            for mine, its in original.cib.ties(told) if mine == one.unit)}
-        needed = [other for other in original.cib.resources if other.unit in near and other.cloned is None
+        near = {one.unit, *(its for told in config.cib.constraints("rsc_colocation")
+                            for mine, its in config.cib.ties(told) if mine == one.unit)}
+        needed = [other for other in config.cib.resources if other.unit in near and other.cloned is None
                   and other.type in ("Filesystem", "LVM", "LVM-activate", "ZFS", "mdraid")]
         if needed:
             yield at(one.meta["allow-migrate"][1],
@@ -184,10 +184,10 @@ def _tenths(text: str, otherwise: int) -> int:
 
 
 @rule("drbd-times", "drbd.conf(5): timeout, lower than connect-int and ping-int; c-max-rate, resync-rate", BY_LOSS)
-def mirrored(original: Original, _budget: float) -> Iterator[Finding]:
+def mirrored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A peer that is given up too late, or one that is not up to date for days."""
     seen = set()
-    for one in mirrors(original):
+    for one in mirrors(config):
         for file, told in one.all(("net",), "timeout")[-1:]:
             for word in ("ping-int", "connect-int"):
                 wait = _tenths(one.value(("net",), word), 10)

@@ -8,7 +8,7 @@ from operator import or_
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.cost import Cost, Link
+from fenceline.model.cost import Impact, Link
 from fenceline.model.damage import services_on
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
 from fenceline.model.managed import Action, Managed, Promotable
@@ -86,23 +86,23 @@ class DrbdKind(StorageKind):
             if one.fencing != "dont-care":
                 yield "DRBD fencing"
 
-    def replication_lost(self, topology: Topology, resource: str) -> Cost:
+    def replication_lost(self, topology: Topology, resource: str) -> Impact:
         """The replicas of ``resource`` don't hear each other: the primary goes on, after it waited for its peer. A dual
         primary that calls the cluster for it waits until its peer is fenced."""
         services = services_on(topology, resource)
         shoots = any(one.name == resource and one.dual_primary and one.fencing == "resource-and-stonith"
                      for one in self.said(topology))
-        return Cost(disturbed=services, victims=frozenset(topology.cluster_nodes if shoots else ()))
+        return Impact(disturbed=services, victims=frozenset(topology.cluster_nodes if shoots else ()))
 
-    def links_lost(self, topology: Topology, links: frozenset[Link]) -> Cost:
-        members, cost = set(topology.cluster_nodes), Cost()
+    def links_lost(self, topology: Topology, links: frozenset[Link]) -> Impact:
+        members, cost = set(topology.cluster_nodes), Impact()
         for one in self.said(topology):
             if any(network == self.network(topology, one) and {a, b} <= members for network, a, b in links):
                 cost |= self.replication_lost(topology, one.name)
         return cost
 
-    def packets_lost(self, topology: Topology) -> Cost:
-        return reduce(or_, (self.replication_lost(topology, one.name) for one in self.said(topology)), Cost())
+    def packets_lost(self, topology: Topology) -> Impact:
+        return reduce(or_, (self.replication_lost(topology, one.name) for one in self.said(topology)), Impact())
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.drbd.resources import device

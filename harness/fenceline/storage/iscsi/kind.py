@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.damage import pills_lost, services_of, storage_out
 from fenceline.model.fencing import SCSI
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
@@ -59,7 +59,7 @@ class IscsiKind(StorageKind):
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"iscsi"}
 
-    def packets_lost(self, topology: Topology) -> Cost:
+    def packets_lost(self, topology: Topology) -> Impact:
         return (storage_out(topology, services_of(topology, self.host(topology)))
                 | pills_lost(topology, [disk.name for disk in self.disks(topology)]))
 

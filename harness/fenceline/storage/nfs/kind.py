@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.model.cost import Cost
+from fenceline.model.cost import Impact
 from fenceline.model.damage import services_of, storage_out
 from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, Wire, host_problems, twice
 from fenceline.storage.nfs.model import Nfs
@@ -40,7 +40,7 @@ class NfsKind(StorageKind):
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"nfs"}
 
-    def packets_lost(self, topology: Topology) -> Cost:
+    def packets_lost(self, topology: Topology) -> Impact:
         return storage_out(topology, services_of(topology, self.host(topology)))
 
     def device(self, topology: Topology, name: str) -> str:
