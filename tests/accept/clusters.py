@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from fenceline.config.adopt.budget import budget
-from fenceline.config.adopt.finding import Diagnostic, find
+from fenceline.config.lint.diagnostic import Diagnostic, run_rules
 from fenceline.config.adopt.handed import of_sources
 from fenceline.config.adopt.original import SourceConfig, read_original
 from fenceline.config.convert.source import Source, read_source
@@ -251,7 +251,7 @@ def read(files: dict[str, str]) -> SourceConfig:
 def found(files: dict[str, str]) -> list[Diagnostic]:
     """What the rules find in it."""
     original = read(files)
-    return find(original, budget(original).total)
+    return run_rules(original, budget(original).total)
 
 
 def case(name: str) -> SourceConfig:

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from fenceline.config.adopt.budget import budget
-from fenceline.config.adopt.finding import find
+from fenceline.config.lint.diagnostic import run_rules
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, case
 
@@ -20,7 +20,7 @@ def test_the_findings_that_a_cluster_hides_are_told_and_no_others(name):
         assert [word for word in expected["refused"] if word not in refused.value.message] == []
         return
     original = case(name)
-    told = [list(one.places) for one in find(original, budget(original).total) if not one.remark]
+    told = [list(one.locations) for one in run_rules(original, budget(original).total) if not one.is_note]
     wanted = expected["findings"]
     assert len(told) == len(wanted), told
     for places in wanted:
@@ -30,9 +30,9 @@ def test_the_findings_that_a_cluster_hides_are_told_and_no_others(name):
 @pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith("12")])
 def test_every_finding_names_the_line_the_reference_and_what_shows_it(name):
     original = case(name)
-    for one in find(original, budget(original).total):
-        assert one.rule and one.text and one.reference and one.shown_by
-        file, _, line = one.place.rpartition(":")
+    for one in run_rules(original, budget(original).total):
+        assert one.rule and one.message and one.reference and one.shown_by
+        file, _, line = one.location.rpartition(":")
         text = next(handed.source.text for handed in original.files if handed.name == file)
         assert 1 <= int(line) <= len(text.splitlines())
 

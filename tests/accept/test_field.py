@@ -48,7 +48,7 @@ def test_what_a_cluster_hides_is_found_and_nothing_else_and_what_it_says_is_kept
         assert [word for word in expected["refused"] if word not in text] == []
         return
     made = project(FIELD / name)
-    told = [list(one.places) for one in made.findings if not one.remark]
+    told = [list(one.places) for one in made.findings if not one.is_note]
     assert len(told) == len(expected["findings"]), told
     for places in expected["findings"]:
         assert any(set(places) <= set(one) for one in told), (places, told)

@@ -433,7 +433,7 @@ def test_red_a_mistake_is_found_where_it_is_and_nothing_else(rule, cluster, chan
     files = changed(cluster, changes)
     told = found(files)
     assert [one.rule for one in told] == [rule]
-    name, _, line = told[0].place.rpartition(":")
+    name, _, line = told[0].location.rpartition(":")
     assert word in files[name].splitlines()[int(line) - 1]
 
 

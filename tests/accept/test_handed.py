@@ -78,12 +78,12 @@ def test_what_was_pasted_into_one_text_has_its_parts_at_its_lines(tmp_path):
     (tmp_path / "run.md").write_text(f"# Runbook\n```\n{COROSYNC}```\n## Resources\n```\n{CRM}```\n")
     made = make_project(hand_over([str(tmp_path / "run.md")]))
     assert made.topology.cluster_nodes == ("one", "two")
-    assert [one for one in made.findings if not one.remark] == []
+    assert [one for one in made.findings if not one.is_note] == []
     told = f"# Runbook\n{COROSYNC}{CRM}".replace("two_node: 1", "two_node: 1\n    wait_for_all: 0")
     (tmp_path / "run.md").write_text(told)
     found = make_project(hand_over([str(tmp_path / "run.md")])).findings
     line = next(number for number, line in enumerate(told.splitlines(), 1) if "wait_for_all" in line)
-    assert [one.place for one in found] == [f"run.md.corosync.conf:{line}"]
+    assert [one.location for one in found] == [f"run.md.corosync.conf:{line}"]
 
 
 @pytest.mark.parametrize(("text", "words"), [
@@ -155,7 +155,7 @@ def test_a_script_that_stops_and_moves_what_runs_is_no_part_of_the_configuration
 def test_a_script_adds_to_what_crm_shows():
     made = make_project(of_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
         "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n")]))
-    assert [one.places for one in made.findings] == [("more.sh:2",)]
+    assert [one.locations for one in made.findings] == [("more.sh:2",)]
     assert any(place == "more.sh:3" and "nobody knows" in words for place, words in made.fates.all("left out"))
 
 
@@ -169,7 +169,7 @@ def test_who_is_refused_is_told_what_the_text_hides_all_the_same():
 def test_what_makes_corosync_1_start_pacemaker_is_no_other_corosync_conf():
     files = {**CLEAN["pacemaker"], "service.d/pcmk": "service {\n    name: pacemaker\n    ver: 1\n}\n"}
     sources = [Source(*one) for one in files.items()]
-    assert [one for one in make_project(of_sources(sources)).findings if not one.remark] == []
+    assert [one for one in make_project(of_sources(sources)).findings if not one.is_note] == []
     assert import_sources(sources, "x").cluster_nodes == ["one", "two"]
 
 

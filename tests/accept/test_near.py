@@ -235,12 +235,12 @@ NEAR = [
 
 @pytest.mark.parametrize(("rule", "cluster", "changes"), OTHERWISE, ids=lambda one: one if isinstance(one, str) else "")
 def test_a_mistake_said_in_another_way_is_found(rule, cluster, changes):
-    assert {one.rule for one in found(changed(cluster, changes)) if not one.remark} == {rule}
+    assert {one.rule for one in found(changed(cluster, changes)) if not one.is_note} == {rule}
 
 
 @pytest.mark.parametrize(("cluster", "changes"), NEAR, ids=[f"{one[0]}-{index}" for index, one in enumerate(NEAR)])
 def test_what_only_looks_like_a_mistake_is_none(cluster, changes):
-    assert [one.text for one in found(changed(cluster, changes)) if not one.remark] == []
+    assert [one.message for one in found(changed(cluster, changes)) if not one.is_note] == []
 
 
 def test_corosync_files_that_differ_in_their_own_networks_only_are_the_same():
@@ -258,26 +258,26 @@ def test_drbd_9_may_say_addresses_in_the_paths_of_connections_and_names_without_
     crm = DRBD_CRM.replace("node 2: two", "node 2: two\nnode 3: three")
     mirror = DRBD[:DRBD.index("    on one")].replace("crm-fence-peer.sh", "crm-fence-peer.9.sh")
     told = found({"crm.txt": crm, "r0.res": f"{mirror}{sections}{paths}}}\n"})
-    assert [one.text for one in told if one.place.startswith("r0.res")] == []
+    assert [one.message for one in told if one.location.startswith("r0.res")] == []
     told = found({"crm.txt": crm, "r0.res": f"{mirror}{sections}{paths[:paths.rindex('    conn')]}}}\n"})
-    assert [one.rule for one in told if one.place.startswith("r0.res")] == ["drbd-not-connected"]
+    assert [one.rule for one in told if one.location.startswith("r0.res")] == ["drbd-not-connected"]
 
 
 def test_pacemaker_on_cman_is_one_cluster():
     nodes = "".join(f'<clusternode name="{name}"><altname name="{name}-b"/></clusternode>' for name in ("one", "two"))
     files = {"crm.txt": CRM, "cluster.conf": f'<cluster name="c"><cman two_node="1" expected_votes="1"/>'
                                              f"<clusternodes>{nodes}</clusternodes></cluster>"}
-    assert [one.text for one in found(files) if not one.remark] == []
+    assert [one.message for one in found(files) if not one.is_note] == []
 
 
 def test_what_one_line_does_to_all_is_found_there_and_once():
     crm = changed("pacemaker", {"crm.txt": [("rsc_defaults", "op_defaults on-fail=block\nrsc_defaults")]})
-    one, = (one for one in found(crm) if not one.remark)
-    assert one.place == f"crm.txt:{crm['crm.txt'][:crm['crm.txt'].index('op_defaults')].count(chr(10)) + 1}"
+    one, = (one for one in found(crm) if not one.is_note)
+    assert one.location == f"crm.txt:{crm['crm.txt'][:crm['crm.txt'].index('op_defaults')].count(chr(10)) + 1}"
     crm = changed("pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=10s"), ("ip=10.1.9.1", (
         "ip=10.1.9.1 power_wait=15")), ("ip=10.1.9.2", "ip=10.1.9.2 power_wait=15")]})
-    one, = (one for one in found(crm) if not one.remark)
-    assert one.rule == "stonith-timeout" and "fence-one" in one.text and "fence-two" in one.text
+    one, = (one for one in found(crm) if not one.is_note)
+    assert one.rule == "stonith-timeout" and "fence-one" in one.message and "fence-two" in one.message
 
 
 def test_one_directors_file_says_that_the_other_waits_too():
@@ -298,13 +298,13 @@ def test_a_line_for_one_director_only_tells_of_the_other():
     ("cli-prefer-g g rule inf: #uname eq two", "g always goes back to two")])
 def test_what_a_constraint_that_was_left_does(location, words):
     told = found(changed("pacemaker", {"crm.txt": [("location home", f"location {location}\nlocation home")]}))
-    assert [words in one.text for one in told if one.rule == "left-ban"] == [True]
+    assert [words in one.message for one in told if one.rule == "left-ban"] == [True]
 
 
 def test_a_node_that_is_in_standby_until_it_restarts_is_told():
     """crm_standby --lifetime=reboot writes it into the status."""
     text = (DATA.parent / "cases" / "cib-standby-until-restart" / "cib.xml").read_text()
-    assert [one.place for one in found({"cib.xml": text}) if one.rule == "left-standby"] == ["cib.xml:4"]
+    assert [one.location for one in found({"cib.xml": text}) if one.rule == "left-standby"] == ["cib.xml:4"]
 
 
 @pytest.mark.parametrize(("file", "text"), [
@@ -313,7 +313,7 @@ def test_a_node_that_is_in_standby_until_it_restarts_is_told():
     ("pcs.sh", "pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\npcs node standby two\n")])
 def test_a_node_in_standby_may_be_listed_by_another_file(file, text):
     told = found({file: text, "corosync.conf": COROSYNC})
-    assert [one.place for one in told if one.rule == "left-standby"] == [f"{file}:{len(text.splitlines())}"]
+    assert [one.location for one in told if one.rule == "left-standby"] == [f"{file}:{len(text.splitlines())}"]
 
 
 def test_options_that_pcs_09_is_told_are_off_count_as_that():
@@ -322,15 +322,15 @@ def test_options_that_pcs_09_is_told_are_off_count_as_that():
             "pcs stonith sbd enable --device=/dev/sbd1\npcs stonith create sbd fence_sbd devices=/dev/sbd1 "
             "pcmk_delay_max=15 op monitor interval=60s\npcs resource create ip IPaddr2 ip=10.1.4.80 op monitor "
             "interval=10s\n")
-    told = [one for one in found({"pcs.sh": text}) if not one.remark]
-    assert [(one.rule, one.place) for one in told] == [("wait-for-all", "pcs.sh:1")]
+    told = [one for one in found({"pcs.sh": text}) if not one.is_note]
+    assert [(one.rule, one.location) for one in told] == [("wait-for-all", "pcs.sh:1")]
 
 
 def test_a_history_may_be_copied_with_the_command_that_showed_it():
     text = ("[root@one ~]# history | grep pcs\n  101  pcs cluster setup trio one two three\n"
             "  102  pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\n")
     told = found({"typed.txt": text})
-    assert [one.rule for one in told if not one.remark] == ["fencing-off"]
+    assert [one.rule for one in told if not one.is_note] == ["fencing-off"]
 
 
 @pytest.mark.parametrize("when", ["", "2023-05-04 09:12:01 ", "04/05/23 09:12:01  "])
@@ -355,7 +355,7 @@ pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s
 """
     table = "declare -A HOSTS=( [one]=10.1.1.1,3 [two]=10.1.1.2,4 )\n"
     for text, rules in ((table, []), (table.replace("2,4", "2,3"), ["outlet-of-two"])):
-        assert [one.rule for one in found({"ha.sh": script, "ha.conf": text}) if not one.remark] == rules
+        assert [one.rule for one in found({"ha.sh": script, "ha.conf": text}) if not one.is_note] == rules
 
 
 NODES = "".join(f"    node {{\n        ring0_addr: 10.1.1.{number}\n        ring1_addr: 10.1.2.{number}\n    }}\n"
@@ -365,7 +365,7 @@ NODES = "".join(f"    node {{\n        ring0_addr: 10.1.1.{number}\n        ring
 def test_nodes_of_whom_only_the_addresses_are_listed_have_the_names_that_others_use():
     files = changed("pacemaker", {"crm.txt": [("node 1: one\nnode 2: two\n", "")], "corosync.conf": [
         (COROSYNC[COROSYNC.index("    node {"):COROSYNC.index("}\nquorum")], NODES)]})
-    assert [one.text for one in found(files)] == []
+    assert [one.message for one in found(files)] == []
 
 
 def test_what_a_variable_says_that_nobody_knows_is_said():
@@ -397,7 +397,7 @@ def test_devices_that_nobody_keeps_off_a_node_are_no_mistake():
     """Pacemaker needs no constraints for them; where one of two has one, the other was forgotten."""
     crm = CRM.replace("location not-one fence-one -inf: one\nlocation not-two fence-two -inf: two\n", "")
     told = [one for one in found({"crm.txt": crm, "corosync.conf": COROSYNC}) if one.rule == "device-on-its-own-node"]
-    assert told and all(one.remark for one in told)
+    assert told and all(one.is_note for one in told)
 
 
 def test_a_device_of_sbd_may_be_called_after_the_node_that_uses_it():
@@ -432,7 +432,7 @@ def test_what_stops_before_another_one_is_promoted_may_be_away():
 
 def test_meta_attributes_among_a_clones_parameters_are_not_read():
     crm = DRBD_CRM.replace("meta promotable=true notify=true", "meta promotable=true params notify=true")
-    told = [one.text for one in found({"crm.txt": crm, "corosync.conf": COROSYNC, "r0.res": DRBD})]
+    told = [one.message for one in found({"crm.txt": crm, "corosync.conf": COROSYNC, "r0.res": DRBD})]
     assert any("notify, interleave: meta attributes among the parameters" in one for one in told)
 
 
@@ -503,7 +503,7 @@ def test_the_address_of_a_device_may_be_cut_off():
 def test_a_colocation_without_a_score_means_nothing():
     """What crm and pcs write has one; a CIB that was written by hand may not, and 0 is ignored."""
     text = (DATA.parent / "cases" / "cib-colocation-without-score" / "cib.xml").read_text()
-    assert [one.place for one in found({"cib.xml": text}) if one.rule == "colocation-without-score"] == ["cib.xml:17"]
+    assert [one.location for one in found({"cib.xml": text}) if one.rule == "colocation-without-score"] == ["cib.xml:17"]
     text = text.replace('with-rsc="one"', 'with-rsc="one" score="100"')
     assert "colocation-without-score" not in {one.rule for one in found({"cib.xml": text})}
 

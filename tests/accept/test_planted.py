@@ -535,17 +535,17 @@ def planted(number, changes):
 @pytest.mark.parametrize("more", [PING, REPLICAS, TARGET, GALERA, SAP, PROXY])
 def test_what_mistakes_are_planted_into_has_none_of_its_own(more):
     place = more.splitlines()[-1].partition(" ")[0] + " " + more.splitlines()[-1].split()[1]
-    assert [one.text for one in found(planted("01", {"crm.txt": [(place, more)]})[0])] == []
+    assert [one.message for one in found(planted("01", {"crm.txt": [(place, more)]})[0])] == []
 
 
 @pytest.mark.parametrize(("number", "changes"), RIGHT)
 def test_what_only_looks_like_a_planted_mistake_has_no_finding(number, changes):
-    assert [one.text for one in found(planted(number, changes)[0])] == []
+    assert [one.message for one in found(planted(number, changes)[0])] == []
 
 
 @pytest.mark.parametrize("name", MENDED)
 def test_a_cluster_that_was_mended_has_no_finding(name):
-    assert [one.text for one in found(planted(name, {})[0])] == []
+    assert [one.message for one in found(planted(name, {})[0])] == []
 
 
 @pytest.mark.parametrize(("rule", "number", "changes"), PLANTED, ids=[f"{one[0]}-{index}" for index, one
@@ -554,4 +554,4 @@ def test_a_mistake_that_was_planted_is_told_at_its_line_and_nothing_else_is(rule
     files, wanted, others = planted(number, changes)
     told = found(files)
     assert {one.rule for one in told} == {rule}, told
-    assert wanted <= {place for one in told for place in one.places} and {one.place for one in told} <= wanted | others
+    assert wanted <= {place for one in told for place in one.locations} and {one.location for one in told} <= wanted | others

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.config.adopt.finding import FINDINGS
+from fenceline.config.lint.diagnostic import RULES
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import BOOTH, CLEAN, COROSYNC, CRM, GFS, found, marked, read
 from tests.accept.test_findings import RED
@@ -340,17 +340,17 @@ def test_a_text_that_ends_within_a_word_is_refused(end):
 
 @pytest.mark.parametrize("name", SOFTWARE)
 def test_a_cluster_without_a_mistake_has_no_finding(name):
-    assert [one for one in found(SOFTWARE[name]) if not one.remark] == []
+    assert [one for one in found(SOFTWARE[name]) if not one.is_note] == []
 
 
 @pytest.mark.parametrize(("rule", "name", "changes"), WRONG, ids=[f"{one[0]}-{index}" for index, one
                                                                  in enumerate(WRONG)])
 def test_its_mistake_is_told_at_its_line_and_nothing_else_is(rule, name, changes):
     files, wanted, _ = marked(SOFTWARE[name], changes)
-    told = [one for one in found(files) if not one.remark]
+    told = [one for one in found(files) if not one.is_note]
     assert {one.rule for one in told} == {rule}, told
-    assert wanted <= {place for one in told for place in one.places}
+    assert wanted <= {place for one in told for place in one.locations}
 
 
 def test_every_rule_has_a_red_test():
-    assert {one[0] for one in (*RED, *PLANTED, *WRONG, *TWINS)} == set(FINDINGS)
+    assert {one[0] for one in (*RED, *PLANTED, *WRONG, *TWINS)} == set(RULES)

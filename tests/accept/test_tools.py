@@ -5,7 +5,7 @@ import os
 import pytest
 
 from fenceline.config.adopt.budget import budget
-from fenceline.config.adopt.finding import find
+from fenceline.config.lint.diagnostic import run_rules
 from fenceline.config.adopt.handed import of_sources
 from fenceline.config.adopt.original import read_original
 from fenceline.config.adopt.ownwords import by_crm, verified
@@ -38,7 +38,7 @@ def handed(**files):
 @in_image
 @pytest.mark.parametrize("files", [{"crm_txt": CRM, "corosync_conf": COROSYNC}, {"setup_sh": GFS}], ids=["crm", "pcs"])
 def test_the_tools_and_our_readers_find_the_same_at_the_same_lines(files):
-    told = [[(one.rule, one.places) for one in find(original, budget(original).total)]
+    told = [[(one.rule, one.locations) for one in run_rules(original, budget(original).total)]
             for original in (read_original(handed(**{name: text.replace("on-fail=fence", "on-fail=ignore").replace(
                 " meta migration", " op stop timeout=5 meta migration") for name, text in files.items()}), tools)
                 for tools in (None, TOOLS))]
@@ -161,5 +161,5 @@ def test_what_later_commands_of_a_script_add_is_read_by_crmsh_too():
     lines = script.splitlines()
     original = read_original(handed(setup_sh=script, corosync_conf=COROSYNC), TOOLS)
     assert original.unread == []
-    assert {lines[int(one.place.rpartition(":")[2]) - 1] for one in find(original, 60.0)} == {
+    assert {lines[int(one.location.rpartition(":")[2]) - 1] for one in run_rules(original, 60.0)} == {
         "crm configure property maintenance-mode=true", "crm node standby two", "crm resource stop web"}

@@ -446,12 +446,12 @@ def twin(name, changes):
 
 @pytest.mark.parametrize(("name", "changes"), NONE)
 def test_a_twin_that_only_looks_wrong_has_no_finding(name, changes):
-    assert [one.text for one in found(twin(name, changes)[0]) if not one.remark] == []
+    assert [one.message for one in found(twin(name, changes)[0]) if not one.is_note] == []
 
 
 @pytest.mark.parametrize(("rule", "name", "changes"), TWINS,
                          ids=[f"{one[0]}-{index}" for index, one in enumerate(TWINS)])
 def test_the_twin_with_a_mistake_is_told_from_the_one_without(rule, name, changes):
     files, wanted = twin(name, changes)
-    told, = (one for one in found(files) if not one.remark)
-    assert told.rule == rule and wanted and wanted <= set(told.places), told
+    told, = (one for one in found(files) if not one.is_note)
+    assert told.rule == rule and wanted and wanted <= set(told.locations), told

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from fenceline.cli import main
 from fenceline.config.adopt.budget import budget
-from fenceline.config.adopt.finding import find
+from fenceline.config.lint.diagnostic import run_rules
 from fenceline.config.adopt.handed import hand_over
 from fenceline.config.adopt.original import read_original
 from fenceline.core.errors import FencelineError
@@ -56,7 +56,7 @@ def _output(*arguments: str) -> str:
 def _diagnostics(names: list[str]) -> list[str]:
     try:
         configuration = read_original(hand_over(names))
-        diagnostics = find(configuration, budget(configuration).total)
+        diagnostics = run_rules(configuration, budget(configuration).total)
     except FencelineError:
         return ["refused"]
-    return [f"{diagnostic.rule} {' '.join(diagnostic.places)}" for diagnostic in diagnostics]
+    return [f"{diagnostic.rule} {' '.join(diagnostic.locations)}" for diagnostic in diagnostics]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.config.adopt.finding import find
+from fenceline.config.lint.diagnostic import run_rules
 from fenceline.config.adopt.handed import of_sources
 from fenceline.config.adopt.original import read_original
 from fenceline.config.adopt.project import make_project
@@ -152,10 +152,10 @@ def test_all_of_it_is_read(text):
 def test_what_it_hides_is_found_at_its_line(text):
     """The second node has no device; in the two the line of the delay is another."""
     text = text.replace("(id:location-g-b)", "(id:cli-prefer-g)").replace("(id: location-g-b)", "(id: cli-prefer-g)")
-    told = find(read_original(of_sources([source("config.txt", text)])), 60.0)
+    told = run_rules(read_original(of_sources([source("config.txt", text)])), 60.0)
     line = next(number for number, one in enumerate(text.splitlines(), 1) if "cli-prefer" in one)
-    assert [one.place for one in told if one.rule == "left-ban"] == [f"config.txt:{line}"]
-    assert any("no device fences b" in one.text for one in told)
+    assert [one.location for one in told if one.rule == "left-ban"] == [f"config.txt:{line}"]
+    assert any("no device fences b" in one.message for one in told)
 
 
 def test_a_default_may_have_its_id_behind_it():

@@ -30,10 +30,10 @@ def adopt(args: argparse.Namespace) -> int:
     project.write(folder)
     lines = not_read(file.source for file in files)
     for one in project.findings:
-        lines += [f"{one.place}: {'' if not one.remark else 'worth knowing: '}{one.text}",
+        lines += [f"{one.location}: {'' if not one.is_note else 'worth knowing: '}{one.message}",
                   f"    {one.rule}; {one.reference}; shown by: {one.shown_by}"]
     lines += [f"{place}: {words}" for place, words in project.refused]
-    mistakes = sum(not one.remark for one in project.findings)
+    mistakes = sum(not one.is_note for one in project.findings)
     stood_in, left_out = (len(project.fates.all(kind)) for kind in ("stood in", "left out"))
     lines += [f"{mistakes or 'no'} finding{'s' * (mistakes != 1)}; {stood_in} stood in for, {left_out} left out, "
               f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",

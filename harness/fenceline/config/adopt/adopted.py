@@ -10,7 +10,7 @@ from pathlib import Path
 
 from fenceline.config.adopt.budget import Budget
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.finding import Diagnostic
+from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, create_file

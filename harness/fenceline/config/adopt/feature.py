@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from fenceline.config.adopt.budget import Budget
-from fenceline.config.adopt.finding import Diagnostic
+from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.core.masking import one_line
 from fenceline.judge.faultlog import serves_clients
 from fenceline.model.fencing import SBD
@@ -48,7 +48,7 @@ def feature(topology: Topology, budget: Budget, findings: list[Diagnostic]) -> s
              "  names, every promise is judged over its whole run.",
              f"  Budget: {budget.shown()}.", ""]
     for one, shown in _showing(topology, budget, findings):
-        lines += [f"  # shows {told.place}: {told.rule}" for told in shown]
+        lines += [f"  # shows {told.location}: {told.rule}" for told in shown]
         lines += [f"  @acceptance{''.join(f' @{tag}' for tag in one.tags)}", f"  Scenario: {one.title}",
                   f'    Given the topology "{topology.name}" is up and "{name}" is answering']
         lines += [f"    And {given}" for given in one.given]
@@ -76,7 +76,7 @@ def shown_by(topology: Topology, budget: Budget, findings: list[Diagnostic]) -> 
 def _showing(topology: Topology, budget: Budget, findings: list[Diagnostic]) -> Iterator[tuple[Scenario, list[Diagnostic]]]:
     """What ``topology`` offers, and the loss of each node of which ``findings`` say that it is not survived; each with
     the findings that it shows."""
-    mistakes = [one for one in findings if not one.remark]
+    mistakes = [one for one in findings if not one.is_note]
     lost = [Scenario(f"power {node}", f"{node} loses its power", (
         f"When the power of node {node} is cut", f"Then node {node} is fenced within {budget.total:g} seconds"))
         for node in dict.fromkeys(one.node for one in mistakes if one.node)]

@@ -19,7 +19,7 @@ from fenceline.config.adopt.cman import on_pacemaker
 from fenceline.config.adopt.corosyncwriter import corosync_text
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.feature import feature, shown_by
-from fenceline.config.adopt.finding import Diagnostic, find
+from fenceline.config.lint.diagnostic import Diagnostic, run_rules
 from fenceline.config.adopt.handed import NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, InputFile, not_read
 from fenceline.config.adopt.original import OnlyMembersError, SourceConfig, read_original
 from fenceline.config.adopt.ownwords import verified
@@ -85,9 +85,9 @@ def _adopt(files: list[InputFile], name: str | None, given: str | None, stood_in
     try:
         config = read_original(files, tools)
     except OnlyMembersError as error:
-        raise _with_findings(error, find(error.original, _USUAL_BUDGET)) from error
+        raise _with_findings(error, run_rules(error.original, _USUAL_BUDGET)) from error
     its_budget = budget(config, given)
-    findings = [replace(one, text=one_line(one.text)) for one in find(config, its_budget.total)]
+    findings = [replace(one, text=one_line(one.message)) for one in run_rules(config, its_budget.total)]
     try:
         return _project(config, name, its_budget, findings, stood_in, tools)
     except FencelineError as error:
@@ -96,7 +96,7 @@ def _adopt(files: list[InputFile], name: str | None, given: str | None, stood_in
 
 def _with_findings(error: FencelineError, findings: list[Diagnostic]) -> FencelineError:
     """``error``, and what can be seen in the text all the same."""
-    told = "".join(f"\n  {one.place}: {one.text}" for one in findings if not one.remark)
+    told = "".join(f"\n  {one.location}: {one.message}" for one in findings if not one.is_note)
     return FencelineError(f"{error.message}\nWhat can be seen in the text all the same:{told}",
                           error.detail) if told else error
 
@@ -139,14 +139,14 @@ def _project(config: SourceConfig, name: str | None, its_budget: Budget, finding
 def _blamed(config: SourceConfig, findings: list[Diagnostic]) -> frozenset[str]:
     """The resources whose death is not noticed, or not mended: what is asked is to die."""
     return frozenset(one.id for one in config.cib.resources for told in findings
-                     if not told.remark and "is killed" in told.shown_by and re.match(
-                         rf"{re.escape(one.id)}[: ]", told.text))
+                     if not told.is_note and "is killed" in told.shown_by and re.match(
+                         rf"{re.escape(one.id)}[: ]", told.message))
 
 
 def _data(project: Project) -> str:
     """What the report needs of all this."""
     def told(one: Diagnostic) -> dict[str, Any]:
-        return asdict(one) | {"lines": [_line(project.original, place) for place in one.places]}
+        return asdict(one) | {"lines": [_line(project.original, place) for place in one.locations]}
     fates = {kind: [[place, text] for place, text in project.fates.all(kind)]
              for kind in ("kept", "translated", "stood in", "left out")}
     return json.dumps(_masked({

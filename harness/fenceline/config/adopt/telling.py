@@ -12,7 +12,7 @@ _WORDS: tuple[tuple[Kind, str], ...] = (("kept", "Kept"), ("translated", "Transl
 def telling(project: Project) -> str:
     """The page."""
     topology, config = project.topology, project.original
-    mistakes = [one for one in project.findings if not one.remark]
+    mistakes = [one for one in project.findings if not one.is_note]
     lines = [f"# {topology.name}, adopted", "",
              f"From {', '.join(f'`{one.name}`' for one in config.files)}: "
              f"{len(topology.cluster_nodes)} nodes ({', '.join(topology.cluster_nodes)}), "
@@ -26,11 +26,11 @@ def telling(project: Project) -> str:
     if not mistakes:
         lines += ["None: nothing that can be seen in the text is a mistake.", ""]
     for number, one in enumerate(mistakes, 1):
-        lines += [f"{number}. {', '.join(f'`{place}`' for place in one.places)}: {one.text}.",
+        lines += [f"{number}. {', '.join(f'`{place}`' for place in one.locations)}: {one.message}.",
                   f"   ({one.rule}; {one.reference}.) Shown by: {one.shown_by}.", ""]
-    remarks = [one for one in project.findings if one.remark]
+    remarks = [one for one in project.findings if one.is_note]
     if remarks:
-        lines += ["Worth knowing:", ""] + [f"- `{one.place}`: {one.text}." for one in remarks] + [""]
+        lines += ["Worth knowing:", ""] + [f"- `{one.location}`: {one.message}." for one in remarks] + [""]
     if config.read_by:
         lines += [f"`{config.cib.source.name}` was read by {config.read_by}.", ""]
     if project.refused:

@@ -1,1 +1,1 @@
-"""The rules, a module a subject; see ``fenceline.config.adopt.finding``."""
+"""The rules, a module a subject; see ``fenceline.config.lint.diagnostic``."""

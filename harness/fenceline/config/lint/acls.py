@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.finding import Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibbuild import logical_lines
 
@@ -36,8 +36,8 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for name, role, place in used:
         if role not in made:
             there = f" (but {', '.join(made)})" if made else ""
-            yield at(place, text=f"{name}: there is no role {role}{there}: Pacemaker refuses the configuration")
+            yield diagnostic_at(place, message=f"{name}: there is no role {role}{there}: Pacemaker refuses the configuration")
     if made and used and not config.cib.is_on("enable-acl", "acl enable" in config.cib.source.text):
         told = config.option("enable-acl")
-        yield at(told.place if told else next(iter(made.values())), remark=told is None,
-                 text="enable-acl is not on: nobody looks at the roles: each user of the group haclient may do all")
+        yield diagnostic_at(told.place if told else next(iter(made.values())), is_note=told is None,
+                 message="enable-acl is not on: nobody looks at the roles: each user of the group haclient may do all")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.convert.cibvalues import INFINITY, points
@@ -72,7 +72,7 @@ def beside(cib: Cib, one: Primitive) -> set[str]:
 
 
 @cib_rule("address-of-another", "ocf_heartbeat_nfsserver(7), nfsnotify, portblock, iSCSITarget: the floating address",
-          BY_LOSS)
+          SHOWN_BY_POWER_LOSS)
 def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that is told an address which is not there, where it runs."""
     cib = config.cib
@@ -83,7 +83,7 @@ def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         mine = [address for address, parts in there.items() if any(part.unit in near for part in parts)]
         for address in _ADDRESS.findall(one.value(word)) if word and mine else ():
             if address not in (*mine, "0.0.0.0") and not (one.type in _FROM_ITSELF and address.startswith("127.")):
-                yield at(one.parameters[word][1], text=f"{one.id}: {word}={address} is not the address that moves with "
+                yield diagnostic_at(one.parameters[word][1], message=f"{one.id}: {word}={address} is not the address that moves with "
                                                        f"it ({', '.join(mine)}): clients don't get its answers there")
 
 
@@ -132,7 +132,7 @@ def ipv4_network(text: str) -> ipaddress.IPv4Network | None:
         return None
 
 
-@rule("listens-elsewhere", "the daemon's own manual: bind-address, listen_addresses, listen", BY_LOSS)
+@rule("listens-elsewhere", "the daemon's own manual: bind-address, listen_addresses, listen", SHOWN_BY_POWER_LOSS)
 def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that moves, and listens on an address that does not."""
     there, own = floating_anywhere(config), own_addresses(config)
@@ -155,13 +155,13 @@ def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if strange and not there & set(told) and not (is_proxy and strange[0] in own) and not (
                     "localhost" in line and strange[0] in own):
                 whose = "a node's own address" if strange[0] in own else "an address that nothing brings"
-                yield at(one.source.at(number),
-                         text=f"it {'is told' if _SAYS.match(line) else 'listens on'} {strange[0]}, {whose}: after a "
+                yield diagnostic_at(one.source.at(number),
+                         message=f"it {'is told' if _SAYS.match(line) else 'listens on'} {strange[0]}, {whose}: after a "
                               f"failover it does not start, or nobody reaches it at {', '.join(sorted(there))}")
 
 
 @cib_rule("listens-too-early", "Pacemaker Explained, groups: started in the order in which they stand; ip(7): "
-          "ip_nonlocal_bind", BY_LOSS)
+          "ip_nonlocal_bind", SHOWN_BY_POWER_LOSS)
 def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A daemon that listens on an address which comes later in its group."""
     cib = config.cib
@@ -176,11 +176,11 @@ def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 early = next((one for one in cib.units[bring.unit][:names.index(bring.id)] if re.search(
                     rf"(?<![a-z]){re.escape(one.type.partition('@')[0])}(?![a-z])", source.name)), None)
                 if early is not None and bring.above:
-                    yield at(early.place, bring.place, source.at(number),
-                             text=f"{early.id} listens on {address}, which {bring.id} brings later: it does not start")
+                    yield diagnostic_at(early.place, bring.place, source.at(number),
+                             message=f"{early.id} listens on {address}, which {bring.id} brings later: it does not start")
 
 
-@rule("listens-for-itself", "the database's manual: bind-address, listen_addresses", BY_MOVE)
+@rule("listens-for-itself", "the database's manual: bind-address, listen_addresses", SHOWN_BY_MOVE)
 def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that only its own node can ask, with an address for others."""
     cib = config.cib
@@ -190,7 +190,7 @@ def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for source, number, line in lines(config.own):
         match, said = _FOR_ITSELF.match(line), " ".join(line.partition("#")[0].split())
         if match and is_asked:
-            yield at(source.at(number), text=f"{said}: nobody reaches it at the address that moves")
+            yield diagnostic_at(source.at(number), message=f"{said}: nobody reaches it at the address that moves")
         kind = DATABASES["pgsql" if "listen_addresses" in line else "postfix" if "inet_" in line else "mysql"]
         for part in cib.resources if match and cib else ():
             near = beside(cib, part)
@@ -198,11 +198,11 @@ def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if kind.fullmatch(part.type.removesuffix(".service")) and any(
                     other.type in ADDRESSES for other in others) and all(
                     other.type in (*NO_SERVICE, *STORAGE, "dovecot") for other in others):
-                yield at(source.at(number), text=f"{said}: nobody reaches {part.id} at the address that "
+                yield diagnostic_at(source.at(number), message=f"{said}: nobody reaches {part.id} at the address that "
                                                  "moves with it")
 
 
-@rule("serves-its-own-node", "the daemon's own manual: interface, bind, listen-on", BY_MOVE)
+@rule("serves-its-own-node", "the daemon's own manual: interface, bind, listen-on", SHOWN_BY_MOVE)
 def own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The one daemon that an address is for, and it listens to its node alone. Beside others it may be for these."""
     daemons = {one.base for one in config.own if not one.source.text.startswith("#!")}
@@ -210,7 +210,7 @@ def own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if config.cib is None and len(daemons) == 1 and there:
         told = [(source.at(number), line) for source, number, line in lines(config.own) if _LISTENS_SO.match(line)]
         if told and all(_LISTENS_ALONE.match(line) for _, line in told):
-            yield at(*(place for place, _ in told), text="it listens to its own node alone: nobody reaches it at "
+            yield diagnostic_at(*(place for place, _ in told), message="it listens to its own node alone: nobody reaches it at "
                                                          f"{', '.join(there)}")
     for one in config.cib.resources if config.cib else ():
         near = [other for other in config.cib.resources if other is not one and other.unit in beside(
@@ -219,5 +219,5 @@ def own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if any(other.type in ADDRESSES for other in near) and told and all(
                 other.type in (*NO_SERVICE, *STORAGE) for other in near) and all(
                     _WEB_ALONE.match(line) for _, line in told):
-            yield at(*(place for place, _ in told), text=f"{one.id} listens to its own node alone: nobody reaches "
+            yield diagnostic_at(*(place for place, _ in told), message=f"{one.id} listens to its own node alone: nobody reaches "
                                                          "it at the address that moves with it")

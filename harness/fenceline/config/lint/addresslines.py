@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 
 _LONGEST = 15  # characters of an interface's label, in the kernel
@@ -13,7 +13,7 @@ _LONGEST = 15  # characters of an interface's label, in the kernel
 _TAKES_ONE = ("broadcast", "brd", "peer", "netmask", "mask")
 
 
-@rule("address-ignored", "keepalived.conf(5), virtual_ipaddress: one a line, with what belongs to it", BY_LOSS)
+@rule("address-ignored", "keepalived.conf(5), virtual_ipaddress: one a line, with what belongs to it", SHOWN_BY_POWER_LOSS)
 def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """keepalived reports what it does not take, and starts without it."""
     for file in config.keepalived:
@@ -21,10 +21,10 @@ def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                      for line in block.inside("virtual_ipaddress", "virtual_ipaddress_excluded")):
             for before, word in zip(line.words, line.words[1:], strict=False):
                 if before == "label" and len(word) > _LONGEST:
-                    yield at(file.at(line), text=f"the label {word} is longer than {_LONGEST} characters: keepalived "
+                    yield diagnostic_at(file.at(line), message=f"the label {word} is longer than {_LONGEST} characters: keepalived "
                                                  f"leaves {line.name} away")
                 elif before not in _TAKES_ONE and _is_address(word):
-                    yield at(file.at(line), text=f"{word} is the second address of the line: keepalived takes the "
+                    yield diagnostic_at(file.at(line), message=f"{word} is the second address of the line: keepalived takes the "
                                                  "first alone, and nobody has the other")
 
 
@@ -35,11 +35,11 @@ def _is_address(word: str) -> bool:
         return False
 
 
-@cib_rule("label-too-long", "ocf_heartbeat_IPaddr2(7): iflabel", BY_LOSS)
+@cib_rule("label-too-long", "ocf_heartbeat_IPaddr2(7): iflabel", SHOWN_BY_POWER_LOSS)
 def of_agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The agent counts the interface's name, too."""
     for one in config.cib.resources:
         label = f"{one.value('nic')}:{one.value('iflabel')}"
         if one.type == "IPaddr2" and one.value("iflabel") and label.count(":") == 1 and len(label) > _LONGEST:
-            yield at(one.parameters["iflabel"][1],
-                     text=f"{one.id}: the label {label} is longer than {_LONGEST} characters: it never starts")
+            yield diagnostic_at(one.parameters["iflabel"][1],
+                     message=f"{one.id}: the label {label} is longer than {_LONGEST} characters: it never starts")

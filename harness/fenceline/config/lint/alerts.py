@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 
 
-@cib_rule("alert-not-there", "Pacemaker Explained, Alerts: path, the same file on every node", BY_LOSS)
+@cib_rule("alert-not-there", "Pacemaker Explained, Alerts: path, the same file on every node", SHOWN_BY_POWER_LOSS)
 def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An alert whose script was handed over, and is elsewhere: nobody hears of the failover."""
     there = {file.on_node: file.name for file in config.own if file.on_node and file.source.text.startswith("#!")}
@@ -21,5 +21,5 @@ def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         near = [name for name in free if name.rpartition("/")[2] == path.rpartition("/")[2]] or get_close_matches(
             path, free, 1, 0.85)
         if path not in there and near:
-            yield at(config.cib.at(one), text=f"{one.get('id')}: there is no {path}, but {near[0]} "
+            yield diagnostic_at(config.cib.at(one), message=f"{one.get('id')}: there is no {path}, but {near[0]} "
                                                 f"({there[near[0]]}): nobody is told of anything")

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib, Primitive, number
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.placing import allowed
 from fenceline.config.convert.cibvalues import INFINITY, points
@@ -54,7 +54,7 @@ def _values(cib: Cib) -> dict[str, set[str]]:
     return found
 
 
-@cib_rule("attribute-nowhere", "Pacemaker Explained, rules: node attributes", BY_LOSS)
+@cib_rule("attribute-nowhere", "Pacemaker Explained, rules: node attributes", SHOWN_BY_POWER_LOSS)
 def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A rule on an attribute, or a value of it, that no node has."""
     cib = config.cib
@@ -81,16 +81,16 @@ def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 seen.add(name)
                 known = f" (but {', '.join(sorted(there))})" if there else ""
                 holds = "always holds" if one.get("operation") in ("ne", "not_defined") else "never holds"
-                yield at(cib.at(one), cib.at(location), *unasked,
-                         text=f"{location.get('id')}: no node has the attribute {name}{known}, and nothing sets it: "
+                yield diagnostic_at(cib.at(one), cib.at(location), *unasked,
+                         message=f"{location.get('id')}: no node has the attribute {name}{known}, and nothing sets it: "
                               f"{name} {one.get('operation')} {value}".rstrip() + f" {holds}")
             elif one.get("operation") == "eq" and value not in there[name]:
-                yield at(cib.at(one), cib.at(location),
-                         text=f"{location.get('id')}: no node has {name} = {value} (but "
+                yield diagnostic_at(cib.at(one), cib.at(location),
+                         message=f"{location.get('id')}: no node has {name} = {value} (but "
                               f"{', '.join(sorted(there[name]))}): the rule never holds")
 
 
-@cib_rule("ping-says-nothing", "ocf_pacemaker_ping(7): host_list, multiplier; it is a clone", BY_LOSS)
+@cib_rule("ping-says-nothing", "ocf_pacemaker_ping(7): host_list, multiplier; it is a clone", SHOWN_BY_POWER_LOSS)
 def ping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Reachability that is measured on one node only, at the service's own address, or against more than there is."""
     cib = config.cib
@@ -104,33 +104,33 @@ def ping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if one.type not in ("ping", "pingd", "ethmonitor") or not used:
             continue
         if one.cloned is None and len(config.members) > 1:
-            yield at(one.place, text=f"{one.id} is not cloned: only the node where it runs has the attribute {name}")
+            yield diagnostic_at(one.place, message=f"{one.id} is not cloned: only the node where it runs has the attribute {name}")
         instances, place = cib.meta_of(one.cloned).get("clone-max", ("", "")) if one.cloned is not None else ("", "")
         nodes = allowed(config, {one.id, one.unit})  # one that only votes needs none
         if instances.isdigit() and int(instances) < len(nodes):
-            yield at(place, one.place, text=f"{one.id} runs on {instances} of {len(nodes)} nodes: the others never "
+            yield diagnostic_at(place, one.place, message=f"{one.id} runs on {instances} of {len(nodes)} nodes: the others never "
                                             f"have the attribute {name}")
         moved = set(told) & floating_anywhere(config)
         if moved:
-            yield at(one.parameters["host_list"][1], text=f"{one.id} asks {', '.join(moved)}, which the cluster moves: "
+            yield diagnostic_at(one.parameters["host_list"][1], message=f"{one.id} asks {', '.join(moved)}, which the cluster moves: "
                                                           "the node that has it always reaches it")
         elif told and set(told) <= own_addresses(config) | set(config.members):
-            yield at(one.parameters["host_list"][1], text=f"{one.id} asks {', '.join(told)}, a node of the cluster: it "
+            yield diagnostic_at(one.parameters["host_list"][1], message=f"{one.id} asks {', '.join(told)}, a node of the cluster: it "
                                                           "always reaches itself, and says nothing of the network")
         most = number(one.value("multiplier", "1")) * len(told)
         for location, condition in used:
             wanted, how = number(condition.get("value")), condition.get("operation")
             if told and ((how == "lt" and wanted > most) or (how == "lte" and wanted >= most > 0)
                          or (how == "gt" and wanted >= most) or (how == "gte" and wanted > most)):
-                yield at(cib.at(condition), cib.at(location), one.place,
-                         text=f"{location.get('id')}: {name} {how} {wanted}, and {one.id} never has more than {most} "
+                yield diagnostic_at(cib.at(condition), cib.at(location), one.place,
+                         message=f"{location.get('id')}: {name} {how} {wanted}, and {one.id} never has more than {most} "
                               f"({len(told)} hosts): no node is ever connected enough")
             rule = next(block for block in location.walk() if any(part is condition for part in block.children))
             is_up = how in ("gt", "gte") or (how == "eq" and wanted > 0)
             is_alone = sum(part.tag == "expression" for part in rule.children) == 1
             if points(rule.get("score", "0")) <= -INFINITY and is_up and (is_alone or rule.get("boolean-op") != "and"):
-                yield at(cib.at(condition), cib.at(location),
-                         text=f"{location.get('id')}: it is kept off the nodes where {name} is {how} {wanted}: those "
+                yield diagnostic_at(cib.at(condition), cib.at(location),
+                         message=f"{location.get('id')}: it is kept off the nodes where {name} is {how} {wanted}: those "
                               "that are connected")
 
 
@@ -146,7 +146,7 @@ def unused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         # a monitor that fails moves what is bound to it
         if one.type in ("ping", "pingd") and name not in asked and one.unit not in cib.tied and not one.value(
                 "failure_score") and not any(other.unit == one.unit and other is not one for other in cib.resources):
-            yield at(one.place, text=f"{one.id} measures {name}, and no location has a rule on it: when the active "
+            yield diagnostic_at(one.place, message=f"{one.id} measures {name}, and no location has a rule on it: when the active "
                                      "node loses its network, the service stays there")
 
 
@@ -168,8 +168,8 @@ def never(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             first, last = int(match[1]), int(match[2] or match[1])
             there = _CLOCK.get(name) if one.tag == "date_spec" else None
             if first > last:
-                yield at(config.cib.at(one), text=f"{name}={value} ends before it begins: it never holds; two ranges "
+                yield diagnostic_at(config.cib.at(one), message=f"{name}={value} ends before it begins: it never holds; two ranges "
                                                     "say what is meant")
             elif there and (first > there[1] or last < there[0]):
-                yield at(config.cib.at(one), text=f"{name}={value}: there are {there[0]} to {there[1]}: it never "
+                yield diagnostic_at(config.cib.at(one), message=f"{name}={value}: there are {there[0]} to {there[1]}: it never "
                                                     "holds")

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
 from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.finding import BY_KILL, BY_TAKEOVER, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import points
 from fenceline.config.convert.xmltree import Element
@@ -54,7 +54,7 @@ def _is_found_at(cib: Cib, web: str, other: str, together: dict[str, set[str]]) 
     return its and not mine and web not in cib.clones and any(WEB.match(one.type) for one in cib.units.get(web, ()))
 
 
-@cib_rule("order-without-colocation", "Pacemaker Explained, constraints: an order says nothing of where", BY_TAKEOVER)
+@cib_rule("order-without-colocation", "Pacemaker Explained, constraints: an order says nothing of where", SHOWN_BY_TAKEOVER)
 def order_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What needs another is after it, and may be on another node."""
     cib = config.cib
@@ -72,12 +72,12 @@ def order_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 is_local(cib, first) and not _is_of_others(cib, first, together))
             if then != first and needs and runs and then in cib.units \
                     and first not in together.get(then, ()) and frozenset((then, first)) not in parted:
-                yield at(cib.at(one), text=f"{one.get('then') or then} starts after {one.get('first') or first}, and "
+                yield diagnostic_at(cib.at(one), message=f"{one.get('then') or then} starts after {one.get('first') or first}, and "
                                            "no colocation keeps it on that node")
                 break
 
 
-@cib_rule("address-beside-nothing", "Pacemaker Explained, constraints: an order says nothing of where", BY_KILL)
+@cib_rule("address-beside-nothing", "Pacemaker Explained, constraints: an order says nothing of where", SHOWN_BY_KILL)
 def beside_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address that waits for a cloned service, and stays where that died."""
     cib = config.cib
@@ -94,18 +94,18 @@ def beside_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             if is_address and first in cib.clones and first not in together.get(then, ()) and any(
                     part.type not in (*STORAGE, "ping", "pingd") for part in inside):
                 which = "the promoted instance" if cib.is_promotable(first) else "an instance"
-                yield at(cib.at(one), text=f"{then} starts after {first}, and no colocation binds it to {which}: where "
+                yield diagnostic_at(cib.at(one), message=f"{then} starts after {first}, and no colocation binds it to {which}: where "
                                            "that dies, the address stays, and nothing answers")
                 continue
             near = [part.type for name in (first, *together.get(first, ())) for part in cib.units.get(name, ())]
             is_its_own = is_address and inside and first not in cib.clones and not is_local(cib, first)
             if is_its_own and then not in together and not set(near) & {*ADDRESSES, *NO_SERVICE}:
-                yield at(cib.at(one), text=f"{then} starts after {first}, which has no other address, and no "
+                yield diagnostic_at(cib.at(one), message=f"{then} starts after {first}, which has no other address, and no "
                                            "colocation keeps the two on one node: where the address is, nothing may "
                                            "answer")
 
 
-@cib_rule("address-anywhere", "Pacemaker Explained, colocation: with-rsc-role", BY_KILL)
+@cib_rule("address-anywhere", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
 def anywhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The address of a replicated database that nothing binds to the promoted instance."""
     cib = config.cib
@@ -117,24 +117,24 @@ def anywhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for unit, inside in cib.units.items():
         if len(databases) == 1 and unit == inside[0].unit and unit not in cib.tied | cib.clones.keys() | bound and all(
                 one.type in ADDRESSES for one in inside) and databases[0] not in near:
-            yield at(inside[0].place, text=f"{unit} is bound to nothing: it may be on another node than the promoted "
+            yield diagnostic_at(inside[0].place, message=f"{unit} is bound to nothing: it may be on another node than the promoted "
                                            f"instance of {databases[0]}, and nobody can write")
 
 
-@cib_rule("colocation-without-score", "Pacemaker Explained, colocation: score, 0 by default", BY_TAKEOVER)
+@cib_rule("colocation-without-score", "Pacemaker Explained, colocation: score, 0 by default", SHOWN_BY_TAKEOVER)
 def weightless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A colocation that Pacemaker ignores: other rules take it as it was meant."""
     cib = config.cib
     for one in cib.constraints("rsc_colocation"):
         if points(one.get("score")) == 0 and not any(block.get("score") for block in one.all("resource_set")):
             ties = " and ".join(dict.fromkeys(name for pair in cib.ties(one) for name in pair))
-            yield at(cib.at(one), remark=bool(one.get("score")),
-                     text=f"{one.get('id')} has {'the score 0' if one.get('score') else 'no score, which is 0'}: "
+            yield diagnostic_at(cib.at(one), is_note=bool(one.get("score")),
+                     message=f"{one.get('id')} has {'the score 0' if one.get('score') else 'no score, which is 0'}: "
                           f"Pacemaker ignores it, and {ties} may be on different nodes")
 
 
 @cib_rule("colocation-without-order", "Pacemaker Explained, constraints: a colocation says nothing of when",
-          BY_TAKEOVER)
+          SHOWN_BY_TAKEOVER)
 def colocation_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What needs another is where that is, and may start before it."""
     cib = config.cib
@@ -153,8 +153,8 @@ def colocation_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             needs = needs or (is_local(cib, other) and any(part.type == "Filesystem" for part in cib.units[other]))
             if alone and points(one.get("score", "INFINITY")) > 0 and needs:
                 beside = [place for pair, place in serial.items() if pair == {mine, other}]
-                yield at(cib.at(one), *beside,
-                         text=f"{one.get('rsc') or mine} is where {one.get('with-rsc') or other} is, and no order that "
+                yield diagnostic_at(cib.at(one), *beside,
+                         message=f"{one.get('rsc') or mine} is where {one.get('with-rsc') or other} is, and no order that "
                               "is mandatory says which of them starts first")
                 break
 
@@ -173,13 +173,13 @@ def without_role(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 part.type in ADDRESSES for part in cib.units.get(unit, ()))
             if (cib.is_promotable(clone) and needs and unit != clone and points(one.get("score", "INFINITY")) > 0
                     and roles.get(clone, "").lower() in ANY_ROLE):
-                yield at(cib.at(one), text=f"{one.get('rsc') or unit} is with any instance of "
+                yield diagnostic_at(cib.at(one), message=f"{one.get('rsc') or unit} is with any instance of "
                                            f"{one.get('with-rsc') or clone}, not with the promoted one: it may be put "
                                            "where nothing is promoted; an order does not help")
                 break
 
 
-@cib_rule("address-of-a-replica", "Pacemaker Explained, colocation: with-rsc-role", BY_KILL)
+@cib_rule("address-of-a-replica", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
 def of_a_replica(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The only address of a database is where it may only be read."""
     cib = config.cib
@@ -199,12 +199,12 @@ def of_a_replica(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 told.setdefault(clone, []).append(("unpromoted", one))
     for clone, bonds in told.items():
         if all(role in ("slave", "unpromoted") for role, _ in bonds):
-            yield at(*(cib.at(one) for _, one in bonds),
-                     text=f"the address is with an instance of {clone} that is not promoted, and none is with the "
+            yield diagnostic_at(*(cib.at(one) for _, one in bonds),
+                     message=f"the address is with an instance of {clone} that is not promoted, and none is with the "
                           "promoted one: nobody can write")
 
 
-@rule("promoted-without-order", "Pacemaker Explained, order: first-action=promote", BY_TAKEOVER)
+@rule("promoted-without-order", "Pacemaker Explained, order: first-action=promote", SHOWN_BY_TAKEOVER)
 def before_promotion(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """It waits for the start of what must be promoted first."""
     cib = config.cib
@@ -216,12 +216,12 @@ def before_promotion(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 part.type for part in cib.units.get(unit, ()))), None)
             if (cib.is_promotable(clone) and needs and one.get("kind", "Mandatory").lower() == "mandatory"
                     and actions.get(clone, "").lower() in ("", "start")):
-                yield at(cib.at(one), text=f"{one.get('then') or unit} waits for the start of "
+                yield diagnostic_at(cib.at(one), message=f"{one.get('then') or unit} waits for the start of "
                                            f"{one.get('first') or clone}, not for its promotion: {needs}")
                 break
 
 
-@cib_rule("order-in-a-circle", "Pacemaker Explained, constraints: order", BY_TAKEOVER)
+@cib_rule("order-in-a-circle", "Pacemaker Explained, constraints: order", SHOWN_BY_TAKEOVER)
 def circle(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Resources that wait for each other."""
     cib = config.cib
@@ -235,7 +235,7 @@ def circle(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             rest += after.get(name, set()) - seen
             seen |= after.get(name, set())
         if then in seen:
-            yield at(cib.at(one), text=f"{then} waits for {first}, which waits for {then}: neither starts")
+            yield diagnostic_at(cib.at(one), message=f"{then} waits for {first}, which waits for {then}: neither starts")
         else:
             after.setdefault(then, set()).add(first)
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_MOVE, BY_RETURN, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere
@@ -31,7 +31,7 @@ def _units(resources: Iterable[Primitive]) -> dict[str, str]:
 
 
 @cib_rule("enabled-at-boot", "Pacemaker Explained: what the cluster manages must not be started by the system",
-          BY_RETURN)
+          SHOWN_BY_REJOIN)
 def enabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A unit that a script enables, and does not disable later, though the cluster has it as a resource."""
     units = _units(config.cib.resources)
@@ -45,11 +45,11 @@ def enabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 elif name in units:
                     found[name] = source.at(number)
     for name, place in found.items():
-        yield at(place, text=f"{name} is started by every node that boots, and is the cluster's ({units[name]}): it "
+        yield diagnostic_at(place, message=f"{name} is started by every node that boots, and is the cluster's ({units[name]}): it "
                              "runs where it must not")
 
 
-@cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", BY_MOVE)
+@cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", SHOWN_BY_MOVE)
 def beside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that something else starts on the node which is not to have it."""
     units = _units(one for one in config.cib.resources if one.cloned is None)
@@ -57,11 +57,11 @@ def beside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for match in _STARTS.finditer(line.partition("#")[0]):
             name = next(filter(None, match.groups())).removesuffix(".service")
             if name in units:
-                yield at(source.at(number), text=f"{match[0]}: that starts {name} ({units[name]}) where it must "
+                yield diagnostic_at(source.at(number), message=f"{match[0]}: that starts {name} ({units[name]}) where it must "
                                                  "not run, too: try-restart, or reload, does not")
 
 
-@rule("address-at-boot", "Pacemaker, keepalived: the address that moves is configured by nobody else", BY_RETURN)
+@rule("address-at-boot", "Pacemaker, keepalived: the address that moves is configured by nobody else", SHOWN_BY_REJOIN)
 def address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address that moves, and that the node's own network has as well."""
     there = floating_anywhere(config)
@@ -71,21 +71,21 @@ def address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         # others without their prefix are routers and name servers
         mine = there & {match[1], *re.findall(r"(?<![\d.])([\d.]+)/\d", match[2])} if match else set()
         if mine and not re.search(r"\blo\b", f"{line} {source.name}"):
-            yield at(source.at(number), text=f"{mine.pop()} moves, and every node that boots with this file has it: "
+            yield diagnostic_at(source.at(number), message=f"{mine.pop()} moves, and every node that boots with this file has it: "
                                              "two have it at once")
 
 
-@cib_rule("container-at-boot", "docker run, podman run: --restart; ocf_heartbeat_docker(7): run_opts", BY_RETURN)
+@cib_rule("container-at-boot", "docker run, podman run: --restart; ocf_heartbeat_docker(7): run_opts", SHOWN_BY_REJOIN)
 def restarted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A container that its engine starts by itself."""
     for one in config.cib.resources:
         match = re.search(r"--restart[= ](always|unless-stopped)", one.value("run_opts"))
         if one.type in ("docker", "podman") and match:
-            yield at(one.parameters["run_opts"][1], text=f"{one.id}: {match[0]}: a node that boots starts the "
+            yield diagnostic_at(one.parameters["run_opts"][1], message=f"{one.id}: {match[0]}: a node that boots starts the "
                                                          "container beside the cluster: it runs on two nodes")
 
 
-@cib_rule("mounted-at-boot", "fstab(5): noauto; Pacemaker Explained", BY_RETURN)
+@cib_rule("mounted-at-boot", "fstab(5): noauto; Pacemaker Explained", SHOWN_BY_REJOIN)
 def mounted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A line of fstab for a file system that the cluster mounts on one node."""
     mounts = {one.value("directory").rstrip("/"): one for one in config.cib.resources if one.type == "Filesystem"
@@ -95,6 +95,6 @@ def mounted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = match and mounts.get(match[1].rstrip("/"))
         if told and ("fstab" in line or "fstab" in source.name) and not line.lstrip().startswith("#") \
                 and "noauto" not in match[2].split(","):
-            yield at(source.at(number),
-                     text=f"{match[1]} is mounted by every node that boots (fstab without noauto), and is the "
+            yield diagnostic_at(source.at(number),
+                     message=f"{match[1]} is mounted by every node that boots (fstab without noauto), and is the "
                           f"cluster's ({told.id}): two nodes have it at once")

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import number
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import Settings
 
 
-@cib_rule("no-room", "Pacemaker Explained, Utilization and Placement Strategy", BY_LOSS)
+@cib_rule("no-room", "Pacemaker Explained, Utilization and Placement Strategy", SHOWN_BY_POWER_LOSS)
 def no_room(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that is larger than each node, or needs what none has."""
     cib = config.cib
@@ -18,8 +18,8 @@ def no_room(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if told is None or told.value.lower() == "default":
         needs = [place for one in cib.resources for _, place in cib.settings(one.element, "utilization").values()]
         if needs and any(cib.settings(node, "utilization") for node in cib.nodes.values()):
-            yield at(*([told.place] if told else []), *needs[:1],
-                     text=f"placement-strategy is {told.value if told else 'not set'}: nobody looks at utilization, "
+            yield diagnostic_at(*([told.place] if told else []), *needs[:1],
+                     message=f"placement-strategy is {told.value if told else 'not set'}: nobody looks at utilization, "
                           "and after a failover a node may get more than it has")
         return
     nodes: dict[str, Settings] = {name: cib.settings(node, "utilization") for name, node in cib.nodes.items()}
@@ -31,7 +31,7 @@ def no_room(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if number(need) > most:
                 has = f"no node has more than {most}" if word in words else \
                     f"no node says how much of that it has (but of {', '.join(sorted(words)) or 'nothing'})"
-                yield at(place, text=f"{one.id} needs {word}={need}, and {has}: it runs nowhere")
+                yield diagnostic_at(place, message=f"{one.id} needs {word}={need}, and {has}: it runs nowhere")
             elif len(fit) == 1 and len(nodes) > 1 and one.cloned is None:
-                yield at(place, text=f"{one.id} needs {word}={need}, which {fit[0]} alone has: when that is lost, it "
+                yield diagnostic_at(place, message=f"{one.id} needs {word}={need}, which {fit[0]} alone has: when that is lost, it "
                                      "runs nowhere")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import InputFile
 from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
@@ -44,7 +44,7 @@ def _commands(config: SourceConfig) -> Iterator[tuple[File, Directive, str, str]
                 yield one, block, one.at(told), "\n".join((told.value, *lines))
 
 
-@rule("check-pings-itself", "keepalived.conf(5), vrrp_script: a machine outside, as a router", BY_LOSS)
+@rule("check-pings-itself", "keepalived.conf(5), vrrp_script: a machine outside, as a router", SHOWN_BY_POWER_LOSS)
 def pings_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director that asks itself, or its partner, whether clients reach it."""
     moved, own = floating_anywhere(config), own_addresses(config)
@@ -55,14 +55,14 @@ def pings_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 "127.") else "a director"
             why = "that answers itself, and its partner fails when it is dead" if whose == "a director" else \
                 "it always answers who has it, and says nothing of the network"
-            yield at(place, text=f"{block.value} pings {' '.join(dict.fromkeys(told))}, which is {whose}: {why}")
+            yield diagnostic_at(place, message=f"{block.value} pings {' '.join(dict.fromkeys(told))}, which is {whose}: {why}")
         elif asked := [match[1] for match in _ASKS.finditer(text) if match[1] in moved]:
-            yield at(place, text=f"{block.value} asks {asked[0]}, which is the address that moves: who does not have "
+            yield diagnostic_at(place, message=f"{block.value} asks {asked[0]}, which is the address that moves: who does not have "
                                  "it asks the other director: both fail when the service there is dead, and nobody is "
                                  "the better one")
 
 
-@rule("check-of-no-daemon", "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process", BY_KILL)
+@rule("check-of-no-daemon", "killall(1), pidof(8); keepalived.conf(5), vrrp_track_process: process", SHOWN_BY_KILL)
 def no_daemon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A process that is called otherwise: it is never there."""
     for _, block, place, text in _commands(config):
@@ -71,12 +71,12 @@ def no_daemon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for name in dict.fromkeys(one.removesuffix(".service") for one in names):
             near = nearly(name, DAEMONS)
             if near and not near.startswith(name):  # mariadb is the unit of mariadbd
-                yield at(place, text=f"{block.value} looks for {name}: the daemon is called {near}: the check "
+                yield diagnostic_at(place, message=f"{block.value} looks for {name}: the daemon is called {near}: the check "
                                      "always fails")
 
 
 @rule("check-of-what-is-stopped", "keepalived.conf(5), notify_backup; track_script: without a weight it is a fault",
-      BY_LOSS)
+      SHOWN_BY_POWER_LOSS)
 def of_stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that is stopped on the standby, whose check keeps the standby out."""
     found: dict[str, dict[str, None]] = {}
@@ -89,11 +89,11 @@ def of_stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     where = script.source.at(lines[:match.start()].count("\n") + 1) if script else place
                     found.setdefault(name, {}).update(dict.fromkeys((where, place)))
     for name, places in found.items():
-        yield at(*places, text=f"{name} is stopped on who is not master, and a check without a weight wants it: that "
+        yield diagnostic_at(*places, message=f"{name} is stopped on who is not master, and a check without a weight wants it: that "
                                "is a fault there, and the standby never takes over")
 
 
-@rule("master-stops-service", "keepalived.conf(5), notify_master: run when it becomes master", BY_LOSS)
+@rule("master-stops-service", "keepalived.conf(5), notify_master: run when it becomes master", SHOWN_BY_POWER_LOSS)
 def stopped_by_master(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director that stops what it is to serve when it takes the addresses."""
     for one in (one for told in instances(config).values() for one in told):
@@ -104,7 +104,7 @@ def stopped_by_master(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             for match in _STOPS.finditer(text):
                 name = next(filter(None, match.groups())).removesuffix(".service")
                 if name in DAEMONS and not re.search(rf"\bstart\s+{re.escape(name)}|{re.escape(name)}\s+start", text):
-                    yield at(one.file.at(told), text=f"{one.block.words[1]}: who becomes master stops {name}: the "
+                    yield diagnostic_at(one.file.at(told), message=f"{one.block.words[1]}: who becomes master stops {name}: the "
                                                      "addresses are there, and nobody answers")
 
 
@@ -132,7 +132,7 @@ def _text(config: SourceConfig, check: Directive) -> str:
     return f"{told.value if told else ''} {script.source.text if script else ''}"
 
 
-@rule("check-on-some-only", "keepalived.conf(5), track_script: of each director", BY_KILL)
+@rule("check-on-some-only", "keepalived.conf(5), track_script: of each director", SHOWN_BY_KILL)
 def on_some(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director that does not look at what all others do: it takes the addresses with a dead service."""
     for name, told in instances(config).items():
@@ -146,21 +146,21 @@ def on_some(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if [other for other in told if any(other.block.all("notify", "notify_master"))] == [one]:
                 continue
             if missing and not mine - set().union(*others):  # one that is called otherwise is told
-                yield at(one.at("track_script", "track_process"),
-                         text=f"{name}: {' and '.join(sorted(missing))} is tracked by the others, and not here: this "
+                yield diagnostic_at(one.at("track_script", "track_process"),
+                         message=f"{name}: {' and '.join(sorted(missing))} is tracked by the others, and not here: this "
                               "director takes, or keeps, the addresses when the service is dead")
 
 
-@rule("condition-unknown", "keepalived.conf(5), conditional configuration: @config-id; keepalived -i", BY_LOSS)
+@rule("condition-unknown", "keepalived.conf(5), conditional configuration: @config-id; keepalived -i", SHOWN_BY_POWER_LOSS)
 def condition(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A line that is meant for a director which is called otherwise."""
     for one in config.files:
         for name, (meant, line) in misspelt_ids(one.source.text).items() if one.kind == "keepalived.conf" else ():
-            yield at(one.source.at(line), text=f"@{name}: no director is called so (but {meant}): nobody reads this "
+            yield diagnostic_at(one.source.at(line), message=f"@{name}: no director is called so (but {meant}): nobody reads this "
                                                "line")
 
 
-@rule("slow-check", "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop", BY_KILL)
+@rule("slow-check", "keepalived.conf(5), vrrp_script: interval, fall; virtual_server: delay_loop", SHOWN_BY_KILL)
 def slow_check(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A check that comes later than the service may be away."""
     tracked = {inner.name for told in instances(config).values() for one in told
@@ -174,5 +174,5 @@ def slow_check(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
                 continue
             wait = (seconds(told.value) or 0.0) * (int(fall.value) if fall and fall.value.isdigit() else 1)
             if wait > max(budget, 30.0):
-                yield at(one.at(told), *more, text=f"{' '.join(block.words)}: {wait:g} s until a failure is noticed, "
+                yield diagnostic_at(one.at(told), *more, message=f"{' '.join(block.words)}: {wait:g} s until a failure is noticed, "
                                                    f"and the budget is {budget:g} s")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.cibvalues import BOOLEANS
@@ -33,7 +33,7 @@ _MUST = {"script": ("file",), "fs": ("device", "mountpoint"), "clusterfs": ("dev
          "netfs": ("host", "export", "mountpoint"), "ip": ("address",), "lvm": ("vg_name",), "nfsclient": ("target",)}
 
 
-@rule("keepalived-refuses", "keepalived.conf(5); keepalived --config-test", BY_LOSS)
+@rule("keepalived-refuses", "keepalived.conf(5); keepalived --config-test", SHOWN_BY_POWER_LOSS)
 def keepalived(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A value that keepalived does not know: it takes its own, or leaves the block out."""
     def inside(block: Directive) -> Iterator[Directive]:
@@ -44,24 +44,24 @@ def keepalived(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for one in told:
                 known, limits = _KEEPALIVED.get(one.name), _NUMBERS.get(one.name)
                 if known and one.words[1:] and one.words[1].upper() not in {value.upper() for value in known}:
-                    yield at(file.at(one), text=f"{' '.join(block.words)}: {one.name} is {one.value}, which is none of "
+                    yield diagnostic_at(file.at(one), message=f"{' '.join(block.words)}: {one.name} is {one.value}, which is none of "
                                                 f"{', '.join(known)}: keepalived does not take it")
                 elif limits and one.value.isdigit() and not limits[0] <= int(one.value) <= limits[1]:
-                    yield at(file.at(one), text=f"{' '.join(block.words)}: {one.name} is {one.value}, and may be "
+                    yield diagnostic_at(file.at(one), message=f"{' '.join(block.words)}: {one.name} is {one.value}, and may be "
                                                 f"{limits[0]} to {limits[1]}: keepalived does not take it")
 
 
-@cib_rule("agent-refuses", "the agent's metadata", BY_LOSS)
+@cib_rule("agent-refuses", "the agent's metadata", SHOWN_BY_POWER_LOSS)
 def agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A value that an agent does not know: it does not start."""
     for one in config.cib.resources:
         for (type_, word), known in _AGENTS.items():
             if one.type == type_ and one.value(word) and one.value(word).lower() not in map(str.lower, known):
-                yield at(one.parameters[word][1], text=f"{one.id}: {word} is {one.value(word)}, which is none of "
+                yield diagnostic_at(one.parameters[word][1], message=f"{one.id}: {word} is {one.value(word)}, which is none of "
                                                        f"{', '.join(known)}: it does not start")
 
 
-@rule("cman-told-less", "cluster.conf(5); the agents' metadata: required parameters", BY_LOSS)
+@rule("cman-told-less", "cluster.conf(5); the agents' metadata: required parameters", SHOWN_BY_POWER_LOSS)
 def told_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or a device of cluster.conf without what it needs, or with what makes it fail."""
     source, root = config.cluster_conf or (None, None)
@@ -75,10 +75,10 @@ def told_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                         if not any(one.get(name) for name in (word, f"{word}_script", _OTHERWISE.get(word, "")))
                         and all(other.get(word) for other in likes)]
         if missing:
-            yield at(source.at(one.line), text=f"{one.tag} {one.get('name')} has no {', '.join(missing)}"
+            yield diagnostic_at(source.at(one.line), message=f"{one.tag} {one.get('name')} has no {', '.join(missing)}"
                                                f"{', as the others have' if one in devices else ''}: it does not work")
         if one.tag == "fs" and one.get("force_unmount") and not is_set(one, "force_unmount") and not is_set(
                 one, "self_fence"):
-            yield at(source.at(one.line), remark=True,
-                     text=f"{one.get('name')}: force_unmount is off: who still has a file open there keeps the service "
+            yield diagnostic_at(source.at(one.line), is_note=True,
+                     message=f"{one.get('name')}: force_unmount is off: who still has a file open there keeps the service "
                           "from leaving its node")

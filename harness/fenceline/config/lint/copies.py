@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_NOTHING, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import SBD_SETTINGS, SERVICE, InputFile
 from fenceline.config.adopt.original import SourceConfig
 
@@ -40,7 +40,7 @@ def _where(one: InputFile, mine: list[tuple[int, str]], here: Counter[str], its:
     return one.source.at(min(found, len(one.source.text.splitlines())))
 
 
-@rule("copies-differ", "drbd.conf(5), sbd(8), cluster.conf(5), exports(5): the same on all nodes", BY_NOTHING)
+@rule("copies-differ", "drbd.conf(5), sbd(8), cluster.conf(5), exports(5): the same on all nodes", SHOWN_BY_NOTHING)
 def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The same file of two nodes says two things."""
     first: dict[tuple[str, str], InputFile] = {}
@@ -53,5 +53,5 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         here, there = (Counter(text for _, text in told) for told in (mine, its))
         if other is one or here == there:
             continue
-        yield at(_where(one, mine, here, its, there), _where(other, its, there, mine, here),
-                 text=f"{one.name} and {other.name} differ: what holds depends on the node that has the service")
+        yield diagnostic_at(_where(one, mine, here, its, there), _where(other, its, there, mine, here),
+                 message=f"{one.name} and {other.name} differ: what holds depends on the node that has the service")

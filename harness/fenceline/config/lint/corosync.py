@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import File, SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of, in_one_network, network
@@ -34,7 +34,7 @@ def _is_on(corosync: File, word: str) -> bool:
 _MOST_HOSTS = 65536
 
 
-@rule("corosync-refuses", "votequorum(5), corosync.conf(5); Corosync's own checks", BY_LOSS)
+@rule("corosync-refuses", "votequorum(5), corosync.conf(5); Corosync's own checks", SHOWN_BY_POWER_LOSS)
 def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Words that Corosync does not take together, and numbers that are there twice."""
     corosync = config.corosync
@@ -43,34 +43,34 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     nodes = nodes_of(corosync)
     for one in (one for block in (*corosync.root.all("totem", "quorum"), *nodes) for one in block.body or ()):
         if one.name.rstrip(":") in _NUMBERS and not re.fullmatch(r"\d{1,10}", one.value):
-            yield at(corosync.at(one), text=f"{one.name.rstrip(':')} {one.value or 'without a value'}: it is a whole "
+            yield diagnostic_at(corosync.at(one), message=f"{one.name.rstrip(':')} {one.value or 'without a value'}: it is a whole "
                                             "number: Corosync does not start")
     seen: dict[str, Directive] = {}
     is_knet = (way := corosync.last("totem", "transport")) is not None and way.value == "knet"
     for node in nodes:
         number = _told(node).get("nodeid", "")
         if number and number in seen:
-            yield at(corosync.at(node.last("nodeid", "nodeid:")), corosync.at(seen[number]),
-                     text=f"two nodes have the nodeid {number}: Corosync does not start")
+            yield diagnostic_at(corosync.at(node.last("nodeid", "nodeid:")), corosync.at(seen[number]),
+                     message=f"two nodes have the nodeid {number}: Corosync does not start")
         if number == "0" or (is_knet and number.isdigit() and int(number) >= _MOST_HOSTS):
-            yield at(corosync.at(node.last("nodeid", "nodeid:")),
-                     text=f"nodeid {number}: knet takes 1 to {_MOST_HOSTS - 1}: Corosync does not start")
+            yield diagnostic_at(corosync.at(node.last("nodeid", "nodeid:")),
+                     message=f"nodeid {number}: knet takes 1 to {_MOST_HOSTS - 1}: Corosync does not start")
         seen.setdefault(number, node)
     transport = corosync.last("totem", "transport")
     unnumbered = [node for node in nodes if not _told(node).get("nodeid")]
     if unnumbered and transport and transport.value == "knet":
-        yield at(*(corosync.at(node) for node in unnumbered), text="a node without a nodeid: knet needs one, and "
+        yield diagnostic_at(*(corosync.at(node) for node in unnumbered), message="a node without a nodeid: knet needs one, and "
                                                                    "Corosync does not start")
     known = {number for node in nodes if (number := _told(node).get("nodeid"))}
     for told in (corosync.last("quorum", "device", "net", "tie_breaker"),
                  corosync.last("quorum", "auto_tie_breaker_node")):
         if told and known and not {"lowest", "highest"} & {told.value} and not set(told.value.split()) <= known:
-            yield at(told.place, text=f"the tie is broken by the node {told.value}, which there is not (but "
+            yield diagnostic_at(told.place, message=f"the tie is broken by the node {told.value}, which there is not (but "
                                       f"{', '.join(sorted(known))}): half of the cluster never has quorum")
     counts = {len(addresses_of(node)) for node in nodes} - {0}
     if len(counts) > 1:
         short = [node for node in nodes if len(addresses_of(node)) < max(counts)]
-        yield at(*(corosync.at(node) for node in short), text="not all nodes have the same number of links: Corosync "
+        yield diagnostic_at(*(corosync.at(node) for node in short), message="not all nodes have the same number of links: Corosync "
                                                               "does not start")
     owners: dict[str, Directive] = {}
     for node in nodes:
@@ -78,59 +78,59 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             # ha.cf names a node once, for all links
             is_once = address == _told(node).get("name") and "nodelist" not in corosync.source.text
             if address in owners and not (is_once and owners[address] is node):
-                yield at(corosync.at(node.last(name, f"{name}:")), corosync.at(owners[address]),
-                         text=f"{address} is there twice: a node finds no address of its own, and Corosync does not "
+                yield diagnostic_at(corosync.at(node.last(name, f"{name}:")), corosync.at(owners[address]),
+                         message=f"{address} is there twice: a node finds no address of its own, and Corosync does not "
                               "start on it")
             owners.setdefault(address, node)
     family = corosync.last("totem", "ip_version")
     if family and family.value == "ipv6" and any(network(text) for text in owners):
-        yield at(family.place, text="ip_version ipv6, and the nodes have IPv4 addresses: Corosync does not start")
+        yield diagnostic_at(family.place, message="ip_version ipv6, and the nodes have IPv4 addresses: Corosync does not start")
     way, rings = corosync.last("totem", "transport"), corosync.last("totem", "rrp_mode")
     if way is not None and way.value in ("udp", "udpu") and max(counts, default=0) > 1 and (
             rings is None or rings.value not in ("active", "passive")):
-        yield at(*([rings.place] if rings else []), way.place,
-                 text=f"transport {way.value} has one link, and the nodes have {max(counts)}: Corosync does not start "
+        yield diagnostic_at(*([rings.place] if rings else []), way.place,
+                 message=f"transport {way.value} has one link, and the nodes have {max(counts)}: Corosync does not start "
                       "(Corosync 2 takes two with rrp_mode)")
     ties = corosync.last("quorum", "auto_tie_breaker") if _is_on(corosync, "auto_tie_breaker") else None
     if ties and len(nodes) == 2 and _is_on(corosync, "two_node"):
-        yield at(ties.place, corosync.last("quorum", "two_node").place,
-                 text="auto_tie_breaker and two_node: Corosync takes one of them only, and switches two_node off")
+        yield diagnostic_at(ties.place, corosync.last("quorum", "two_node").place,
+                 message="auto_tie_breaker and two_node: Corosync takes one of them only, and switches two_node off")
     for word in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
         if config.has_device and _is_on(corosync, word):
-            yield at(corosync.last("quorum", word).place, text=f"{word} with a quorum device: Corosync does not start")
+            yield diagnostic_at(corosync.last("quorum", word).place, message=f"{word} with a quorum device: Corosync does not start")
     if ties and not config.has_device and votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
         does = "does not start" if _is_on(corosync, "last_man_standing") else "switches it off"
-        yield at(ties.place, text=f"auto_tie_breaker with {votes(corosync)} votes and without wait_for_all: Corosync "
+        yield diagnostic_at(ties.place, message=f"auto_tie_breaker with {votes(corosync)} votes and without wait_for_all: Corosync "
                                   f"{does}")
     expected = corosync.last("quorum", "expected_votes")
     if config.has_device and corosync.last("quorum", "device", "votes") is None:
         uneven = next((node for node in nodes if _told(node).get("quorum_votes", "1") != "1"), None)
         if expected is not None or uneven is not None:
-            yield at(expected.place if expected else corosync.at(uneven),
-                     text=f"{'expected_votes' if expected else 'a node with more or fewer votes than one'} with a "
+            yield diagnostic_at(expected.place if expected else corosync.at(uneven),
+                     message=f"{'expected_votes' if expected else 'a node with more or fewer votes than one'} with a "
                           "quorum device that has no votes: Corosync does not start")
 
 
-@rule("links-together", "corosync.conf(5), ringX_addr: links are independent networks", BY_LINK)
+@rule("links-together", "corosync.conf(5), ringX_addr: links are independent networks", SHOWN_BY_LINK_LOSS)
 def together(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two links that one cable or switch takes along, or that cross."""
     corosync = config.corosync
     nodes = [node for node in (nodes_of(corosync) if corosync else []) if len(addresses_of(node)) > 1]
     one_network, is_sure = in_one_network(nodes)
     if one_network:
-        yield at(*(corosync.at(node) for node in nodes), remark=not is_sure,
-                 text=f"{one_network}: one switch, or one card, takes all of them")
+        yield diagnostic_at(*(corosync.at(node) for node in nodes), is_note=not is_sure,
+                 message=f"{one_network}: one switch, or one card, takes all of them")
     for node in nodes[1:]:
         mine, first = addresses_of(node), addresses_of(nodes[0])
         if any(network(text) == network(first.get(other, "")) is not None
                and network(first.get(name, "")) != network(text)
                for name, text in mine.items() for other in first if other != name):
-            yield at(corosync.at(node), corosync.at(nodes[0]),
-                     text=f"{_told(node).get('name', 'a node')} has its links the other way round: what is one link "
+            yield diagnostic_at(corosync.at(node), corosync.at(nodes[0]),
+                     message=f"{_told(node).get('name', 'a node')} has its links the other way round: what is one link "
                           "for it is the other one for the first node")
 
 
-@rule("link-elsewhere", "corosync.conf(5), ringX_addr: the same link is one network", BY_LINK)
+@rule("link-elsewhere", "corosync.conf(5), ringX_addr: the same link is one network", SHOWN_BY_LINK_LOSS)
 def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node has an address of another network on one of its links, and no site of its own: the other links of all
     nodes are together."""
@@ -142,31 +142,31 @@ def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         rare = [index for index, one in enumerate(told) if told.count(one) == 1]
         if None not in told and len(set(told)) == 2 and rare and not set(told) & {links[one][0] for one in together}:
             node = nodes[rare[-1]]
-            yield at(config.corosync.at(node.last(name, f"{name}:")),
-                     text=f"{addresses_of(node)[name]} is in another network than {name} of the other nodes: the link "
+            yield diagnostic_at(config.corosync.at(node.last(name, f"{name}:")),
+                     message=f"{addresses_of(node)[name]} is in another network than {name} of the other nodes: the link "
                           "is dead, unless it is routed")
 
 
-@rule("quorum-device-inside", "corosync-qdevice(8): it must run on a machine that is no node", BY_LOSS)
+@rule("quorum-device-inside", "corosync-qdevice(8): it must run on a machine that is no node", SHOWN_BY_POWER_LOSS)
 def inside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The one who decides is lost with the node that it is on."""
     corosync = config.corosync
     told = corosync.last("quorum", "device", "net", "host") if corosync else None
     if told and told.value in floating_anywhere(config):
-        yield at(told.place, text=f"the quorum device {told.value} is at an address that the cluster moves: who has "
+        yield diagnostic_at(told.place, message=f"the quorum device {told.value} is at an address that the cluster moves: who has "
                                   "the service decides, and nobody does while it moves")
     for node in nodes_of(corosync) if told else ():
         if told.value in (*addresses_of(node).values(), _told(node).get("name")):
-            yield at(told.place, corosync.at(node), text=f"the quorum device {told.value} is on a node: when that is "
+            yield diagnostic_at(told.place, corosync.at(node), message=f"the quorum device {told.value} is on a node: when that is "
                                                          "lost, so is its vote, and the other one has no quorum")
 
 
-@rule("token-long", "corosync.conf(5), token: in milliseconds", BY_LOSS)
+@rule("token-long", "corosync.conf(5), token: in milliseconds", SHOWN_BY_POWER_LOSS)
 def long(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A lost node that nobody misses before its services must be back."""
     told = config.corosync.last("totem", "token") if config.corosync else None
     if told is not None and re.fullmatch(r"\d{1,10}", told.value) and int(told.value) / 1000 > min(_LONGEST, budget):
-        yield at(told.place, text=f"token {told.value} ms: a lost node is missed after {int(told.value) / 1000:g} s: "
+        yield diagnostic_at(told.place, message=f"token {told.value} ms: a lost node is missed after {int(told.value) / 1000:g} s: "
                                   f"its services can't be back within {min(_LONGEST, budget):g} s")
 
 
@@ -180,5 +180,5 @@ def token(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for value, place in told:
         # 0.65 s for each node beyond two come to it, by default to any
         if value.isdigit() and 0 < int(value) < _SHORTEST:
-            yield at(place, text=f"token {value} ms: a node that is busy for as long is shot; Corosync never had less "
+            yield diagnostic_at(place, message=f"token {value} ms: a node that is busy for as long is shot; Corosync never had less "
                                  f"than {_SHORTEST} ms by default")

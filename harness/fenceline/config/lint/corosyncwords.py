@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.convert.corosynclinks import addresses_of
 
@@ -33,7 +33,7 @@ _VALUES = {"provider": ("corosync_votequorum",), "transport": ("knet", "udp", "u
            "ip_version": ("ipv4", "ipv6", "ipv4-6", "ipv6-4")}
 
 
-@rule("corosync-word-unknown", "corosync.conf(5), votequorum(5)", BY_LOSS)
+@rule("corosync-word-unknown", "corosync.conf(5), votequorum(5)", SHOWN_BY_POWER_LOSS)
 def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A word that is spelt otherwise, which Corosync ignores, or a value with which it does not start."""
     corosync = config.corosync
@@ -49,15 +49,15 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             word, known = one.name.rstrip(":"), _WORDS[section]
             near = get_close_matches(word, known, 1, 0.8) if word not in known else []
             if near and near[0] not in there:
-                yield at(corosync.at(one), text=f"there is no {word} in {section}, but {near[0]}: it is ignored, and "
+                yield diagnostic_at(corosync.at(one), message=f"there is no {word} in {section}, but {near[0]}: it is ignored, and "
                                                 "the default holds")
             values = _VALUES.get(word, ())
             if values and one.body is None and one.value and one.value.lower() not in values:
-                yield at(corosync.at(one), text=f"{word} is {one.value}, which is none of {', '.join(values)}: "
+                yield diagnostic_at(corosync.at(one), message=f"{word} is {one.value}, which is none of {', '.join(values)}: "
                                                 "Corosync does not start")
 
 
-@rule("links-of-one-port", "corosync.conf(5), interface: linknumber, mcastport", BY_LINK)
+@rule("links-of-one-port", "corosync.conf(5), interface: linknumber, mcastport", SHOWN_BY_LINK_LOSS)
 def ports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is said of a link twice, or of one that there is not."""
     corosync = config.corosync
@@ -68,8 +68,8 @@ def ports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = one.last("linknumber", "linknumber:", "ringnumber", "ringnumber:")
         # one section too many does no harm
         if told is not None and there and f"ring{told.value}_addr" not in there and len(links) <= len(there):
-            yield at(corosync.at(told), text=f"the nodes have no ring{told.value}_addr (but "
+            yield diagnostic_at(corosync.at(told), message=f"the nodes have no ring{told.value}_addr (but "
                                              f"{', '.join(sorted(there))}): what is said of that link holds for none")
         if told is not None and (first := seen.setdefault(told.value, corosync.at(told))) != corosync.at(told):
-            yield at(corosync.at(told), first, text=f"two sections are of the link {told.value}: another one has none, "
+            yield diagnostic_at(corosync.at(told), first, message=f"two sections are of the link {told.value}: another one has none, "
                                                     "and is as nobody wanted it")

@@ -8,7 +8,7 @@ from itertools import combinations
 
 from fenceline.config.adopt.cibview import Primitive, short_name
 from fenceline.config.adopt.fencetimes import hosts, is_sbd
-from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.devices import BMCS, fences, is_pdu
 from fenceline.config.lint.numbering import exchanged
@@ -31,7 +31,7 @@ def plugs(device: Primitive) -> list[tuple[str, str]]:
     return found or [(short_name(host), own) for host in hosts(device) if own]
 
 
-@cib_rule("fences-another", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", BY_HANG)
+@cib_rule("fences-another", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
 def crossed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes of which each is switched in the place of the other."""
     cib = config.cib
@@ -55,7 +55,7 @@ def crossed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             told.setdefault(place, (device.id, f"it fences {mine.pop()}"))
     if told:
         what = "; ".join(f"{name}: {what}" for name, what in told.values())
-        yield at(*told, text=f"{what}: a lost node goes on, and a healthy one is switched in its place")
+        yield diagnostic_at(*told, message=f"{what}: a lost node goes on, and a healthy one is switched in its place")
     if not told:
         yield from _addresses(config)
 
@@ -65,11 +65,11 @@ def _addresses(config: SourceConfig) -> Iterator[Diagnostic]:
     asked = {short_name(hosts(one)[0]): one for one in config.cib.devices
              if one.type in BMCS and len(hosts(one)) == 1}
     if pair := exchanged(config, {name: _ip(one) for name, one in asked.items()}):
-        yield at(*(asked[name].parameters["ip" if asked[name].value("ip") else "ipaddr"][1] for name in pair),
-                 text=_EXCHANGED.format(" and ".join(pair)))
+        yield diagnostic_at(*(asked[name].parameters["ip" if asked[name].value("ip") else "ipaddr"][1] for name in pair),
+                 message=_EXCHANGED.format(" and ".join(pair)))
 
 
-@rule("heartbeat-wrong-bmc", "ha.cf(5), stonith_host: the plugin's words are of the node that is to be fenced", BY_HANG)
+@rule("heartbeat-wrong-bmc", "ha.cf(5), stonith_host: the plugin's words are of the node that is to be fenced", SHOWN_BY_HANG)
 def of_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """BMCs of stonith_host lines that are exchanged, or one for both nodes."""
     told: dict[str, set[str]] = {}
@@ -82,11 +82,11 @@ def of_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 places.setdefault(name, []).append(one.at(line))
     asked = {name: next(iter(addresses)) for name, addresses in told.items() if len(addresses) == 1}
     if pair := exchanged(config, asked):
-        yield at(*(place for name in pair for place in places[name]), text=_EXCHANGED.format(" and ".join(pair)))
+        yield diagnostic_at(*(place for name in pair for place in places[name]), message=_EXCHANGED.format(" and ".join(pair)))
     for one, other in combinations(asked, 2):
         if asked[one] == asked[other]:
-            yield at(*places[other], *places[one],
-                     text=f"{one} and {other} are fenced by the same BMC ({asked[one]}): one of them is switched in "
+            yield diagnostic_at(*places[other], *places[one],
+                     message=f"{one} and {other} are fenced by the same BMC ({asked[one]}): one of them is switched in "
                           "the place of the other")
 
 
@@ -94,7 +94,7 @@ def _ip(device: Primitive) -> str:
     return device.value("ip") or device.value("ipaddr")
 
 
-@cib_rule("outlet-of-two", "Pacemaker Explained, Fencing: pcmk_host_map", BY_HANG)
+@cib_rule("outlet-of-two", "Pacemaker Explained, Fencing: pcmk_host_map", SHOWN_BY_HANG)
 def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One outlet, or one guest, that is said to be two nodes."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
@@ -106,5 +106,5 @@ def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for host, plug in plugs(device) if device.type not in BMCS else ():
             first, there = seen.setdefault((unit, plug), (host, place))
             if first != host:
-                yield at(place, there, text=f"{device.id}: {plug} is said to be {first} and {host}: who fences one of "
+                yield diagnostic_at(place, there, message=f"{device.id}: {plug} is said to be {first} and {host}: who fences one of "
                                             "them switches the other, or both")

@@ -6,7 +6,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
@@ -22,7 +22,7 @@ _GALERA = {"binlog_format": ("row", "the nodes get other records than the one th
 _ON = {"1": "on", "true": "on", "yes": "on", "0": "off", "2": "2"}
 
 
-@rule("galera-refuses", "MariaDB, Galera Cluster: mandatory options", BY_LOSS)
+@rule("galera-refuses", "MariaDB, Galera Cluster: mandatory options", SHOWN_BY_POWER_LOSS)
 def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Options by which the nodes of a Galera cluster part. A replica by statements has the same trouble."""
     copies = config.cib is not None and any(
@@ -36,11 +36,11 @@ def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if not value or value.lower() == wanted or _ON.get(value.lower()) == wanted:
                 continue
             if is_galera or (word == "binlog_format" and value.lower() == "statement"):
-                yield at(place, text=f"{word} is {value}, and must be {wanted.upper()} where nodes copy each other: "
+                yield diagnostic_at(place, message=f"{word} is {value}, and must be {wanted.upper()} where nodes copy each other: "
                                      f"{why}")
 
 
-@rule("galera-for-itself", "MariaDB: bind-address", BY_DEATH)
+@rule("galera-for-itself", "MariaDB: bind-address", SHOWN_BY_REAL_SERVER_LOSS)
 def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks for databases which listen to their own node alone."""
     asked = any(re.search(r"^\s*server\s+\S+\s+(?!127\.|localhost)\S+:3306\b", one.source.text, re.MULTILINE)
@@ -48,12 +48,12 @@ def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for file in config.own if asked and config.cib is None else ():
         for (_, word), (value, place) in read_ini(file).told.items():
             if word.replace("_", "-") == "bind-address" and value in ("127.0.0.1", "localhost", "::1"):
-                yield at(place, text=f"bind-address is {value}, and the proxy asks at the nodes' own addresses: nobody "
+                yield diagnostic_at(place, message=f"bind-address is {value}, and the proxy asks at the nodes' own addresses: nobody "
                                      "answers")
 
 
 @cib_rule("replica-not-let-in", "PostgreSQL: pg_hba.conf, replication; max_wal_senders, synchronous_standby_names",
-          BY_LOSS)
+          SHOWN_BY_POWER_LOSS)
 def not_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that the promoted instance sends away, or one that is waited for and never comes."""
     databases = replicated(config)
@@ -65,29 +65,29 @@ def not_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         copies = [(place, words) for place, words in hosts if words[0] != "local"
                   and "replication" in words[1].split(",")]
         if databases and len(hosts) > 1 and not copies:
-            yield at(hosts[-1][0], text=f"no host may connect for replication (all does not mean that): no replica of "
+            yield diagnostic_at(hosts[-1][0], message=f"no host may connect for replication (all does not mean that): no replica of "
                                         f"{databases[0].id} ever follows")
         networks = [net for _, words in copies if (net := ipv4_network(words[3]))]
         if databases and own and copies and len(networks) == len(copies) and not any(
                 ipaddress.IPv4Address(one) in net for one in own for net in networks):
-            yield at(*(place for place, _ in copies),
-                     text=f"replication is let in from {', '.join(map(str, networks))}, and no node has an address "
+            yield diagnostic_at(*(place for place, _ in copies),
+                     message=f"replication is let in from {', '.join(map(str, networks))}, and no node has an address "
                           f"there: no replica of {databases[0].id} ever follows")
         for (_, word), (value, place) in read_ini(file).told.items():
             if word == "max_wal_senders" and databases and value.isdigit() and 0 < int(value) < len(
                     config.members) - 1:
-                yield at(place, text=f"max_wal_senders is {value}, and there are {len(config.members) - 1} replicas: "
+                yield diagnostic_at(place, message=f"max_wal_senders is {value}, and there are {len(config.members) - 1} replicas: "
                                      "one of them never follows")
             if word == "synchronous_standby_names" and value:
                 names = set(re.findall(r"[A-Za-z_][\w.-]*", re.sub(r"\b(FIRST|ANY)\b", "", value)))
                 wanted = names & set(config.members) if not databases else names
                 if names and (wanted and not databases or databases and not names & set(config.members)) and any(
                         one.type.startswith(("pgsql", "postgresql")) for one in config.cib.resources):
-                    yield at(place, text=f"each write waits for {', '.join(sorted(names))}, and no such replica "
+                    yield diagnostic_at(place, message=f"each write waits for {', '.join(sorted(names))}, and no such replica "
                                          "connects: writes hang for ever")
 
 
-@cib_rule("redis-for-itself", "redis.conf: bind, port; ocf_heartbeat_redis(7): port", BY_LOSS)
+@cib_rule("redis-for-itself", "redis.conf: bind, port; ocf_heartbeat_redis(7): port", SHOWN_BY_POWER_LOSS)
 def redis(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Redis that its replicas, or its own agent, do not find."""
     told = next((one for one in config.cib.resources if one.type == "redis"), None)
@@ -96,21 +96,21 @@ def redis(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         match = re.match(r"\s*(bind|port|requirepass|replicaof|slaveof|min-(?:replicas|slaves)-to-write|save)\s+"
                          r"(.+?)\s*$", line)
         if match and match[1] == "requirepass" and not re.search(r"^\s*masterauth\s", source.text, re.MULTILINE):
-            yield at(source.at(number), text="requirepass without masterauth: replicas are sent away by the promoted "
+            yield diagnostic_at(source.at(number), message="requirepass without masterauth: replicas are sent away by the promoted "
                                              "one, and have none of its records")
         elif match and match[1].endswith("to-write") and match[2].isdigit() and int(match[2]) > len(
                 config.members) - 2:
-            yield at(source.at(number), text=f"{match[0].strip()}, and with one of {len(config.members)} nodes lost "
+            yield diagnostic_at(source.at(number), message=f"{match[0].strip()}, and with one of {len(config.members)} nodes lost "
                                              "there are fewer: nobody can write after a failover")
         elif match and match[0].strip() == 'save ""' and not re.search(r"^\s*appendonly\s+yes", source.text, re.M):
-            yield at(source.at(number), text=f"{told.id} keeps nothing on a disk: started again in its place it is "
+            yield diagnostic_at(source.at(number), message=f"{told.id} keeps nothing on a disk: started again in its place it is "
                                              "empty, and so are its replicas")
         elif match and match[1] in ("replicaof", "slaveof"):
-            yield at(source.at(number), text=f"{match[0].strip()}: {told.id} says who follows whom; after a failover "
+            yield diagnostic_at(source.at(number), message=f"{match[0].strip()}: {told.id} says who follows whom; after a failover "
                                              "that is a node which may be lost")
         elif match and match[1] == "bind" and not re.sub(r"-?(127\.[\d.]+|::1|localhost)", "", match[2]).strip():
-            yield at(source.at(number), text=f"bind {match[2]}: neither replicas nor clients reach {told.id}")
+            yield diagnostic_at(source.at(number), message=f"bind {match[2]}: neither replicas nor clients reach {told.id}")
         elif match and match[1] == "port" and match[2] != told.value("port", "6379"):
-            yield at(source.at(number), told.place,
-                     text=f"port {match[2]}, and {told.id} asks port {told.value('port', '6379')}: its monitor "
+            yield diagnostic_at(source.at(number), told.place,
+                     message=f"port {match[2]}, and {told.id} asks port {told.value('port', '6379')}: its monitor "
                           "finds nobody")

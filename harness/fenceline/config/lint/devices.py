@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib, Primitive
 from fenceline.config.adopt.fencetimes import BY_KEYS, hosts, is_sbd, single
-from fenceline.config.adopt.finding import BY_HANG, BY_RETURN, BY_SPLIT, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.adopt.outlets import PDUS
 from fenceline.config.convert.cibvalues import is_true
@@ -41,7 +41,7 @@ def _address(device: Primitive) -> tuple[str, str, str]:
     return host, device.value("ipport"), device.value("port") or device.value("plug")
 
 
-@cib_rule("one-bmc-for-all", "fence_ipmilan(8): ip; a BMC switches the machine that it is in", BY_HANG)
+@cib_rule("one-bmc-for-all", "fence_ipmilan(8): ip; a BMC switches the machine that it is in", SHOWN_BY_HANG)
 def one_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A BMC that is said to fence several nodes: it always switches its own."""
     cib = config.cib
@@ -54,27 +54,27 @@ def one_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             continue
         told = [host for host in hosts(device) if host.split(".")[0] in members]
         if _address(device)[0] in links:
-            yield at(next(device.parameters[word][1] for word in ("ip", "ipaddr") if word in device.parameters),
-                     text=f"{device.id} ({device.type}) asks {_address(device)[0]}, a node's own address: a BMC has "
+            yield diagnostic_at(next(device.parameters[word][1] for word in ("ip", "ipaddr") if word in device.parameters),
+                     message=f"{device.id} ({device.type}) asks {_address(device)[0]}, a node's own address: a BMC has "
                           "another, and who is lost does not answer there")
         if len(told) > 1:
-            yield at(device.parameters.get("pcmk_host_list", ("", device.place))[1], device.place,
-                     text=f"{device.id} ({device.type}) has one address, and is to fence {' and '.join(told)}: a BMC "
+            yield diagnostic_at(device.parameters.get("pcmk_host_list", ("", device.place))[1], device.place,
+                     message=f"{device.id} ({device.type}) has one address, and is to fence {' and '.join(told)}: a BMC "
                           "switches the machine that it is in, whoever is to be fenced")
         elif not told and not hosts(device) and len(members) > 1 and not device.type.startswith("external/") \
                 and device.value("pcmk_host_check") != "none":
-            yield at(device.place, text=f"{device.id} ({device.type}) does not say whom it fences (pcmk_host_list): "
+            yield diagnostic_at(device.place, message=f"{device.id} ({device.type}) does not say whom it fences (pcmk_host_list): "
                                         "Pacemaker asks it for the power of any node, it answers with its own, and is "
                                         "used for all of them")
         twin = seen.setdefault(_address(device), device)
         if twin is not device and told and set(told) != set(hosts(twin)):
-            yield at(*(one.parameters.get("ip", one.parameters.get("ipaddr", ("", one.place)))[1]
+            yield diagnostic_at(*(one.parameters.get("ip", one.parameters.get("ipaddr", ("", one.place)))[1]
                        for one in (device, twin)),
-                     text=f"{device.id} and {twin.id} have the same address: one of {' and '.join(told + hosts(twin))} "
+                     message=f"{device.id} and {twin.id} have the same address: one of {' and '.join(told + hosts(twin))} "
                           "is switched in the place of the other")
 
 
-@cib_rule("power-supplies-apart", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", BY_HANG)
+@cib_rule("power-supplies-apart", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", SHOWN_BY_HANG)
 def supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node with two power supplies, each switched alone: it is never off."""
     cib = config.cib
@@ -94,43 +94,43 @@ def supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if any(names == mine for _, names in told):
             continue
         if told or name not in levels:
-            yield at(*([place for place, _ in told] or [units[one].place for one in sorted(mine)]),
-                     text=f"{name} has {len(mine)} power supplies ({', '.join(sorted(mine))}), and no level of the "
+            yield diagnostic_at(*([place for place, _ in told] or [units[one].place for one in sorted(mine)]),
+                     message=f"{name} has {len(mine)} power supplies ({', '.join(sorted(mine))}), and no level of the "
                           "fencing topology has them all: when one is switched the other goes on, and the node that is "
                           "taken for dead runs")
 
 
-@cib_rule("startup-fencing", "Pacemaker Explained, cluster options: startup-fencing", BY_SPLIT)
+@cib_rule("startup-fencing", "Pacemaker Explained, cluster options: startup-fencing", SHOWN_BY_PARTITION)
 def startup(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes that were never seen are taken for dead."""
     told = config.option("startup-fencing")
     if told is not None and not config.cib.is_on("startup-fencing", True) and config.cib.is_on(
             "stonith-enabled", True):
-        yield at(told.place, text="startup-fencing is off: at a start a node that nobody has seen is taken for dead, "
+        yield diagnostic_at(told.place, message="startup-fencing is off: at a start a node that nobody has seen is taken for dead, "
                                   "and its services are started while they may run there")
     if config.cib.is_on("enable-startup-probes", True) is False:
-        yield at(config.option("enable-startup-probes").place,
-                 text="enable-startup-probes is off: what runs already on a node that joins is not seen, and is "
+        yield diagnostic_at(config.option("enable-startup-probes").place,
+                 message="enable-startup-probes is off: what runs already on a node that joins is not seen, and is "
                       "started elsewhere, too")
 
 
-@cib_rule("off-is-not-sure", "fence_ipmilan(8): method", BY_HANG)
+@cib_rule("off-is-not-sure", "fence_ipmilan(8): method", SHOWN_BY_HANG)
 def cycled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that says that it is done before it looked."""
     for device in config.cib.devices if fences(config.cib) else ():
         if device.value("method").lower() == "cycle":
-            yield at(device.parameters["method"][1], text=f"{device.id}: method=cycle: it tells of success before the "
+            yield diagnostic_at(device.parameters["method"][1], message=f"{device.id}: method=cycle: it tells of success before the "
                                                           "node is off, and whether it ever was")
 
 
-@cib_rule("not-unfenced", "fence_scsi(8), fence_mpath(8): provides=unfencing", BY_RETURN)
+@cib_rule("not-unfenced", "fence_scsi(8), fence_mpath(8): provides=unfencing", SHOWN_BY_REJOIN)
 def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node whose key was taken from the disk never gets it back. pcs says so itself when it makes the device."""
     cib = config.cib
     is_script = any(one.kind == "pcs" for one in config.files)
     for device in cib.devices if fences(cib) and not is_script else ():
         if device.type in BY_KEYS and device.meta.get("provides", ("", ""))[0] != "unfencing":
-            yield at(device.place, text=f"{device.id} ({device.type}) has no provides=unfencing: no node registers its "
+            yield diagnostic_at(device.place, message=f"{device.id} ({device.type}) has no provides=unfencing: no node registers its "
                                         "key when it boots: who was fenced never gets at the disk again")
 
 
@@ -140,7 +140,7 @@ def _kind(disk: str) -> tuple[str, str]:
     return folder, name.partition("-")[0]
 
 
-@cib_rule("disk-not-fenced", "fence_scsi(8), fence_mpath(8): devices", BY_HANG)
+@cib_rule("disk-not-fenced", "fence_scsi(8), fence_mpath(8): devices", SHOWN_BY_HANG)
 def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk from which the lost node is not shut out."""
     cib = config.cib
@@ -150,40 +150,40 @@ def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in cib.resources if fences(cib) and keys and not others else ():
         disk = re.sub(r"-part\d+$", "", one.value("device")) if one.type == "Filesystem" else ""
         if disk.startswith("/dev/disk/") and disk not in told and _kind(disk) in map(_kind, told):
-            yield at(*(device.parameters["devices"][1] for device in keys), one.parameters["device"][1],
-                     text=f"{one.id} is on {disk}, and {keys[0].id} shuts the lost node out of "
+            yield diagnostic_at(*(device.parameters["devices"][1] for device in keys), one.parameters["device"][1],
+                     message=f"{one.id} is on {disk}, and {keys[0].id} shuts the lost node out of "
                           f"{', '.join(sorted(told))} alone: both may write there")
 
 
-@cib_rule("addresses-stay", "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key", BY_HANG)
+@cib_rule("addresses-stay", "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key", SHOWN_BY_HANG)
 def addresses_stay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who is shut out of the disks only goes on with its addresses."""
     cib = config.cib
     there = floating(cib)
     if fences(cib) and cib.devices and all(device.type in BY_KEYS for device in cib.devices) and there:
-        yield at(*(one.place for told in there.values() for one in told), remark=True,
-                 text=f"{cib.devices[0].id} takes the disks from a lost node, and leaves it its power: one that only "
+        yield diagnostic_at(*(one.place for told in there.values() for one in told), is_note=True,
+                 message=f"{cib.devices[0].id} takes the disks from a lost node, and leaves it its power: one that only "
                       f"hung, or was cut off, goes on with {', '.join(there)}, unless its watchdog looks for its key "
                       "(fence_scsi_check)")
 
 
-@cib_rule("device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", BY_HANG)
+@cib_rule("device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", SHOWN_BY_HANG)
 def stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that somebody switched off."""
     for device in config.cib.devices if fences(config.cib) else ():
         value, place = device.meta.get("target-role", ("", ""))
         if value.lower() == "stopped":
             whom = hosts(device)
-            yield at(place, text=f"{device.id} is stopped (target-role): nobody uses it to fence "
+            yield diagnostic_at(place, message=f"{device.id} is stopped (target-role): nobody uses it to fence "
                                  f"{' and '.join(whom) or 'anybody'}", node=single(config, whom))
 
 
-@cib_rule("device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", BY_HANG)
+@cib_rule("device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG)
 def not_monitored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nobody hears of a BMC that died, until it is needed."""
     missing = [device for device in (config.cib.devices if fences(config.cib) else ())
                if not any(op.interval > 0 for op in device.ops("monitor")) and not is_sbd(device)]
     if missing and not is_true(config.cib.properties, "maintenance-mode", False):
-        yield at(*(device.place for device in missing), remark=True,
-                 text=f"{', '.join(device.id for device in missing)}: no monitor: a device that is dead is noticed "
+        yield diagnostic_at(*(device.place for device in missing), is_note=True,
+                 message=f"{', '.join(device.id for device in missing)}: no monitor: a device that is dead is noticed "
                       "when it is needed")

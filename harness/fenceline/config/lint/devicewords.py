@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Primitive
 from fenceline.config.adopt.fencetimes import hosts, single
-from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.lint.addresses import floating_anywhere
@@ -27,7 +27,7 @@ def _has(device: Primitive, word: str) -> bool:
     return any(device.value(name) for name in _WORDS[word])
 
 
-@cib_rule("device-told-less", "the fencing agent's metadata: ip, username, password, lanplus", BY_HANG)
+@cib_rule("device-told-less", "the fencing agent's metadata: ip, username, password, lanplus", SHOWN_BY_HANG)
 def less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that can't log in, though those of the other nodes can."""
     devices = [one for one in config.cib.devices if one.kind == "stonith"] if fences(config.cib) else []
@@ -41,12 +41,12 @@ def less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             missing.append("ip")
         if missing:
             places = [place for _, place in list(device.parameters.values())[:1]]
-            yield at(device.place, *places, node=single(config, hosts(device)),
-                     text=f"{device.id} ({device.type}) is not told {', '.join(missing)}"
+            yield diagnostic_at(device.place, *places, node=single(config, hosts(device)),
+                     message=f"{device.id} ({device.type}) is not told {', '.join(missing)}"
                           f"{', as the others are' if likes else ''}: it can't switch {' or '.join(hosts(device))}")
 
 
-@cib_rule("device-may-not", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", BY_HANG)
+@cib_rule("device-may-not", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", SHOWN_BY_HANG)
 def may_not(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device with rights that are not enough, at an address that moves, or that is taken for everybody's."""
     cib = config.cib
@@ -54,18 +54,18 @@ def may_not(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for device in cib.devices if fences(cib) else ():
         word = next((name for name in _WORDS["ip"] if name in device.parameters), "")
         if device.value("privlvl").lower() in ("user", "callback"):
-            yield at(device.parameters["privlvl"][1], text=f"{device.id}: privlvl is {device.value('privlvl')}: who "
+            yield diagnostic_at(device.parameters["privlvl"][1], message=f"{device.id}: privlvl is {device.value('privlvl')}: who "
                                                            "has no more may look, and not switch")
         if word and device.value(word) in moved:
-            yield at(device.parameters[word][1], text=f"{device.id} asks {device.value(word)}, an address that the "
+            yield diagnostic_at(device.parameters[word][1], message=f"{device.id} asks {device.value(word)}, an address that the "
                                                       "cluster moves: it is where the service is, or nowhere")
         base, most = (seconds(device.value(f"pcmk_delay_{which}")) or 0.0 for which in ("base", "max"))
         if 0 < most < base:
-            yield at(device.parameters["pcmk_delay_max"][1], device.parameters["pcmk_delay_base"][1],
-                     text=f"{device.id}: pcmk_delay_max is {most:g} s, and pcmk_delay_base {base:g} s: Pacemaker takes "
+            yield diagnostic_at(device.parameters["pcmk_delay_max"][1], device.parameters["pcmk_delay_base"][1],
+                     message=f"{device.id}: pcmk_delay_max is {most:g} s, and pcmk_delay_base {base:g} s: Pacemaker takes "
                           f"{most:g} s for all, and nothing of that is by chance")
         if device.value("pcmk_host_check") == "none" and device.type in BMCS and len(hosts(device)) == 1 and len(
                 config.members) > 1:
-            yield at(device.parameters["pcmk_host_check"][1],
-                     text=f"{device.id}: with pcmk_host_check=none it is used for every node, and switches "
+            yield diagnostic_at(device.parameters["pcmk_host_check"][1],
+                     message=f"{device.id}: with pcmk_host_check=none it is used for every node, and switches "
                           f"{hosts(device)[0]} alone")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_NOTHING, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 
@@ -27,7 +27,7 @@ _WORDS = (
 _ALIKE = {"1": "on", "true": "on", "yes": "on", "0": "off", "false": "off", "no": "off"}
 
 
-@rule("settings-differ", "MySQL, smb.conf(5), idmapd.conf(5): the same on all servers", BY_NOTHING)
+@rule("settings-differ", "MySQL, smb.conf(5), idmapd.conf(5): the same on all servers", SHOWN_BY_NOTHING)
 def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting that one node has otherwise than another."""
     told: dict[tuple[str, str], dict[str, list[tuple[str, str]]]] = {}  # {(file, word): {node: [(value, place)]}}
@@ -47,6 +47,6 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             all_nodes = [node for file, node in heads if file == base and (node in nodes or usual != "?")]
             said = {node: sorted(value for value, _ in nodes.get(node, [(usual, "")])) for node in all_nodes}
             if len({tuple(values) for values in said.values()}) > 1:
-                yield at(*(place for node in all_nodes for _, place in nodes.get(node, [])),
-                         text=f"{word} is " + ", ".join(f"{' '.join(values) or 'not there'} on {node}"
+                yield diagnostic_at(*(place for node in all_nodes for _, place in nodes.get(node, [])),
+                         message=f"{word} is " + ", ".join(f"{' '.join(values) or 'not there'} on {node}"
                                                         for node, values in said.items()) + f": {why}")

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere, network
@@ -45,11 +45,11 @@ def lossy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that says that it has written before it has."""
     for place, folder, options in _exports(config):
         if re.search(r"[(,]async[,)]", options):
-            yield at(place, text=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk: "
+            yield diagnostic_at(place, message=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk: "
                                  "a power cut loses it, and clients don't know")
 
 
-@rule("exports-stay-behind", "exports(5); what moves is on the disk that moves", BY_LOSS)
+@rule("exports-stay-behind", "exports(5); what moves is on the disk that moves", SHOWN_BY_POWER_LOSS)
 def behind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of several exports one that is on each node's own disk."""
     folders = _mounted(config)
@@ -61,18 +61,18 @@ def behind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if any(moves(folder) for _, folder in told):
         for place, folder in told:
             if not moves(folder) and not any(one.startswith(f"{folder.rstrip('/')}/") for one in folders):
-                yield at(place, text=f"{folder} is on no file system that moves ({', '.join(sorted(folders))}): the "
+                yield diagnostic_at(place, message=f"{folder} is on no file system that moves ({', '.join(sorted(folders))}): the "
                                      "other node has something else there, or nothing")
 
 
-@rule("exported-twice", "ocf_heartbeat_exportfs(7); exports(5)", BY_MOVE)
+@rule("exported-twice", "ocf_heartbeat_exportfs(7); exports(5)", SHOWN_BY_MOVE)
 def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What an agent exports where it is mounted, and each node's own file exports everywhere."""
     agents = {one.value("directory").rstrip("/"): one for one in (config.cib.resources if config.cib else ())
               if one.type == "exportfs" and one.value("directory")}
     for place, folder, _ in _exports(config):
         if (one := agents.get(folder.rstrip("/"))) is not None:
-            yield at(place, text=f"{folder} is exported by {one.id}, and by each node's own file, too: the NFS server "
+            yield diagnostic_at(place, message=f"{folder} is exported by {one.id}, and by each node's own file, too: the NFS server "
                                  "has it before it is mounted, and after the agent has stopped, so that it stays busy")
 
 
@@ -82,7 +82,7 @@ def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
         yield ipaddress.IPv4Network(spec, strict=False)
 
 
-@rule("exported-to-nobody", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", BY_LOSS)
+@rule("exported-to-nobody", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", SHOWN_BY_POWER_LOSS)
 def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An export for a network that is nearly called as the one where its address is."""
     moved = [address for address in floating_anywhere(config) if network(address)]
@@ -98,15 +98,15 @@ def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for name, spec, place in told:
         mine = network(spec.partition("/")[0]) if "/" in spec else ""
         if mine and mine not in there and (near := nearly(mine, missing)):
-            yield at(place, text=f"{name} is exported to {spec}, and the address is in {near}: clients there are "
+            yield diagnostic_at(place, message=f"{name} is exported to {spec}, and the address is in {near}: clients there are "
                                  "refused")
 
 
-@rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", BY_LOSS, of_cib=True)
+@rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, needs_cib=True)
 def state(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that moves with its disk, and leaves behind what it knows of its clients."""
     for one in config.cib.resources:
         if one.type == "nfsserver" and one.cloned is None and not one.value("nfs_shared_infodir") and any(
                 other.type == "Filesystem" and other.unit == one.unit for other in config.cib.resources):
-            yield at(one.place, remark=True, text=f"{one.id} has no nfs_shared_infodir: what it knows of its clients "
+            yield diagnostic_at(one.place, is_note=True, message=f"{one.id} has no nfs_shared_infodir: what it knows of its clients "
                                                   "(locks, sessions) stays on the node that is lost")

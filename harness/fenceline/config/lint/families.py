@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere
@@ -22,7 +22,7 @@ _DAEMONS = (
 )
 
 
-@rule("address-of-other-family", "keepalived.conf(5): virtual_ipaddress, virtual_ipaddress_excluded", BY_LOSS)
+@rule("address-of-other-family", "keepalived.conf(5): virtual_ipaddress, virtual_ipaddress_excluded", SHOWN_BY_POWER_LOSS)
 def other_family(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance is of the family of its first address, and takes no others but as excluded ones."""
     for one in config.keepalived:
@@ -30,13 +30,13 @@ def other_family(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             told = list(block.inside("virtual_ipaddress"))
             strange = [address for address in told if (":" in address.name) != (":" in told[0].name)]
             if strange:
-                yield at(*map(one.at, strange),
-                         text=f"{block.value} is of IPv{6 if ':' in told[0].name else 4}, and keepalived leaves "
+                yield diagnostic_at(*map(one.at, strange),
+                         message=f"{block.value} is of IPv{6 if ':' in told[0].name else 4}, and keepalived leaves "
                               f"{' '.join(address.name for address in strange)} out: it is never there; "
                               "virtual_ipaddress_excluded takes both")
 
 
-@rule("listens-by-ipv4-only", "the daemon's own manual: bind, listen, inet_protocols, interface", BY_LOSS)
+@rule("listens-by-ipv4-only", "the daemon's own manual: bind, listen, inet_protocols, interface", SHOWN_BY_POWER_LOSS)
 def by_ipv4_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address by IPv6 that moves, and a daemon that nobody reaches there."""
     there = sorted(one for one in floating_anywhere(config) if ":" in one and not one.startswith("fe80"))
@@ -45,6 +45,6 @@ def by_ipv4_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = [(source.at(number), "".join(match.groups(""))) for source, number, line in lines(mine)
                 if (match := re.match(listens, line.partition("#")[0]))]
         if told and not any(re.search(takes, words) for _, words in told):
-            yield at(*(place for place, _ in told),
-                     text=f"it listens by IPv4 alone, and {' '.join(there)} moves as well: nobody answers there "
+            yield diagnostic_at(*(place for place, _ in told),
+                     message=f"it listens by IPv4 alone, and {' '.join(there)} moves as well: nobody answers there "
                           f"({instead})")

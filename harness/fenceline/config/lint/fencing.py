@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import short_name
 from fenceline.config.adopt.fencetimes import ASK_ONLY, BY_KEYS, delays, fencing_seconds, hosts, is_sbd, single, waits
-from fenceline.config.adopt.finding import BY_HANG, BY_SPLIT, FINDINGS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.placing import allowed, lets_nobody, scores
 from fenceline.config.convert.cibvalues import points, seconds
@@ -21,20 +21,20 @@ _LATE = 60.0  # s; 5 to 30 are usual
 _NO_POWER = (*BY_KEYS, "fence_sbd", "fence_kdump", "fence_watchdog", "fence_virt", "fence_xvm", "fence_dummy")
 
 
-@cib_rule("fencing-off", "Pacemaker Explained, Fencing: a cluster without fencing is not supported", BY_SPLIT)
+@cib_rule("fencing-off", "Pacemaker Explained, Fencing: a cluster without fencing is not supported", SHOWN_BY_PARTITION)
 def fencing_off(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """stonith-enabled is false, or there is no device."""
     if not config.cib.is_on("stonith-enabled", True):
         place = config.option("stonith-enabled").place
-        yield at(place, text="stonith-enabled is false: a lost node is taken for dead without being made so; in a "
+        yield diagnostic_at(place, message="stonith-enabled is false: a lost node is taken for dead without being made so; in a "
                              "split both sides run the services")
     elif not config.cib.devices and not config.cib.has_watchdog and not any(
             " stonith create " in note for note in config.unread):
-        yield at(config.cib.source.at(1), text="fencing is on and there is no device: Pacemaker starts nothing so, "
+        yield diagnostic_at(config.cib.source.at(1), message="fencing is on and there is no device: Pacemaker starts nothing so, "
                                                  "and recovers nothing")
 
 
-@cib_rule("not-after-fencing", "Pacemaker Explained, resource meta-attributes: requires", BY_HANG)
+@cib_rule("not-after-fencing", "Pacemaker Explained, resource meta-attributes: requires", SHOWN_BY_HANG)
 def too_soon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that does not wait until the lost node is off."""
     cib, places = config.cib, {}
@@ -43,19 +43,19 @@ def too_soon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if value.lower() in ("nothing", "quorum") and one.cloned is None and not one.is_remote:
             places.setdefault((place, value), []).append(one.id)
     for (place, value), names in places.items():
-        yield at(place, text=f"requires={value} ({', '.join(names)}): it is started before the lost node is fenced, "
+        yield diagnostic_at(place, message=f"requires={value} ({', '.join(names)}): it is started before the lost node is fenced, "
                              "which may still run it")
 
 
-@rule("toy-fencing", "the agent's own metadata: for tests only", BY_HANG)
+@rule("toy-fencing", "the agent's own metadata: for tests only", SHOWN_BY_HANG)
 def toy_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that switches nothing."""
     for device in config.cib.devices if config.cib else ():
         if device.type in TOYS:
-            yield at(device.place, text=f"{device.id}: {device.type} makes no node safe: it is for trying out")
+            yield diagnostic_at(device.place, message=f"{device.id}: {device.type} makes no node safe: it is for trying out")
 
 
-@cib_rule("no-fencing-delay", "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay", BY_SPLIT)
+@cib_rule("no-fencing-delay", "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay", SHOWN_BY_PARTITION)
 def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes, and nobody who waits: they shoot each other."""
     cib = config.cib
@@ -63,8 +63,8 @@ def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     if points(_property(config, "priority-fencing-delay")) or seconds(_property(config, "priority-fencing-delay")):
         if not any(points(one.meta.get("priority", ("0", ""))[0]) for one in cib.resources):
-            yield at(config.option("priority-fencing-delay").place,
-                     text="priority-fencing-delay and no resource with a priority: it delays nothing")
+            yield diagnostic_at(config.option("priority-fencing-delay").place,
+                     message="priority-fencing-delay and no resource with a priority: it delays nothing")
         return
     told = delays(config)
     if any(host.lower() not in config.known_nodes and (device.value("pcmk_delay_base") or device.value("delay"))
@@ -73,23 +73,23 @@ def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if misspelt(config).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
         return  # it was meant
     if not any(told.values()) and not any(seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
-        yield at(*(one.place for one in cib.devices),
-                 text=f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no "
+        yield diagnostic_at(*(one.place for one in cib.devices),
+                 message=f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no "
                       "priority-fencing-delay: when the two nodes lose each other, both are shot")
     elif len(told) == 2 and len(set(told.values())) == 1 and not any(
             seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
-        yield at(*(one.place for one in cib.devices),
-                 text=f"both nodes have the same delay of {next(iter(told.values())):g} s: they shoot each other all "
+        yield diagnostic_at(*(one.place for one in cib.devices),
+                 message=f"both nodes have the same delay of {next(iter(told.values())):g} s: they shoot each other all "
                       "the same, that much later")
 
 
 def _exchanged(config: SourceConfig, budget: float) -> set[str]:
     """The lines of the devices that fence each other's nodes."""
-    return {place for one in FINDINGS["fences-another"](config, budget) for place in one.places}
+    return {place for one in RULES["fences-another"](config, budget) for place in one.locations}
 
 
 @cib_rule("delay-wrong-way",
-          "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's own node", BY_SPLIT)
+          "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's own node", SHOWN_BY_PARTITION)
 def delay_wrong_way(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """The node that the services prefer is the one that is shot at once."""
     cib = config.cib
@@ -111,13 +111,13 @@ def delay_wrong_way(config: SourceConfig, budget: float) -> Iterator[Diagnostic]
     if home in told and other is not None and told[other] > told[home]:
         places = next(((one.place, one.parameters.get("pcmk_delay_base", ("", one.place))[1]) for one in cib.devices
                        if other in hosts(one)), (cib.source.at(1),))
-        yield at(*places, text=f"the delay protects {other}, while the services prefer {home}: in a split the node "
+        yield diagnostic_at(*places, message=f"the delay protects {other}, while the services prefer {home}: in a split the node "
                              "that serves is shot")
 
 
 @cib_rule("device-on-its-own-node",
           "Red Hat, Configuring and managing high availability clusters: a device that fences one node is kept off it",
-          BY_HANG)
+          SHOWN_BY_HANG)
 def on_its_own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device for one node that may run there."""
     cib = config.cib
@@ -142,13 +142,13 @@ def on_its_own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             wrong = [cib.at(one) for one in cib.constraints("rsc_location") if device.id in cib.located(one)
                      and points(one.get("score", "0")) < 0]
             # Pacemaker does without: where no device is kept off any node, nobody forgot it
-            yield at(*wrong, device.place, remark=not any(banned.values()),
-                     text=f"{device.id} fences {told[0]} and may run there: while it does, its monitor tells nothing "
+            yield diagnostic_at(*wrong, device.place, is_note=not any(banned.values()),
+                     message=f"{device.id} fences {told[0]} and may run there: while it does, its monitor tells nothing "
                           "of whether the others reach it")
 
 
 @cib_rule("device-nowhere", "Pacemaker Explained, Fencing: a device is used by a node on which it is not banned",
-          BY_HANG)
+          SHOWN_BY_HANG)
 def nowhere(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A device that no node may use, a node that no device fences."""
     cib = config.cib
@@ -173,11 +173,11 @@ def nowhere(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
         else:
             what = (f"is banned from every node, so that nobody can use it: {', '.join(own) or 'what it fences'} can't "
                     "be fenced")
-        yield at(*places, text=f"{device.id} {what}", node=single(config, where or own))
+        yield diagnostic_at(*places, message=f"{device.id} {what}", node=single(config, where or own))
 
 
 @cib_rule("fencing-late", "Pacemaker Explained, Fencing: pcmk_delay_base, pcmk_delay_max, priority-fencing-delay",
-          BY_HANG)
+          SHOWN_BY_HANG)
 def late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A head start of minutes, where some seconds decide who survives."""
     cib = config.cib
@@ -188,11 +188,11 @@ def late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for word, value, place in told if fences(cib) else ():
         waits_ = max((seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0)
         if waits_ >= _LATE:
-            yield at(place, text=f"{word} is {value}: a lost node is fenced {waits_:g} s later, and nobody takes over "
+            yield diagnostic_at(place, message=f"{word} is {value}: a lost node is fenced {waits_:g} s later, and nobody takes over "
                                  "before; it need only be longer than a fencing takes to begin")
 
 
-@cib_rule("nobody-fences", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", BY_HANG)
+@cib_rule("nobody-fences", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
 def nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A member that is in no device's list, and a list that names nobody."""
     cib = config.cib
@@ -213,21 +213,21 @@ def nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if missing:
             lists = [cib.devices[0].parameters[word][1] for word in ("pcmk_host_list", "pcmk_host_map")
                      if word in cib.devices[0].parameters] if len(cib.devices) == 1 else []
-            yield at(*(one.place for one in cib.devices), *lists, text=f"no device fences {' and '.join(missing)}",
+            yield diagnostic_at(*(one.place for one in cib.devices), *lists, message=f"no device fences {' and '.join(missing)}",
                      node=single(config, missing[:1]))
     for device in cib.devices:
         if not told[device.id] and device.value("pcmk_host_check") == "static-list":
-            yield at(device.parameters["pcmk_host_check"][1], text=f"{device.id}: pcmk_host_check is static-list, and "
+            yield diagnostic_at(device.parameters["pcmk_host_check"][1], message=f"{device.id}: pcmk_host_check is static-list, and "
                                                                    "there is no list: it fences nobody")
         strangers = [host for host in told[device.id] if host in strange]
         if strangers:
             place = next((place for name, (_, place) in device.parameters.items() if name.startswith("pcmk_host_")),
                          device.place)
-            yield at(place, text=f"{device.id}: {', '.join(strangers)} is no node of the cluster: it fences "
+            yield diagnostic_at(place, message=f"{device.id}: {', '.join(strangers)} is no node of the cluster: it fences "
                                  "nobody")
 
 
-@cib_rule("stonith-timeout", "Pacemaker Explained, Fencing: stonith-timeout; the agent's power_wait", BY_HANG)
+@cib_rule("stonith-timeout", "Pacemaker Explained, Fencing: stonith-timeout; the agent's power_wait", SHOWN_BY_HANG)
 def too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The fencing is given up before the agent can be done."""
     cib = config.cib
@@ -249,15 +249,15 @@ def too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                          f"s: {sum_}: its fencing always fails")
             continue
         if device.type == "fence_kdump" and time < (wait := seconds(device.value("timeout", "60")) or 60.0):
-            yield at(device.parameters[own][1] if own else told.place if told else device.place, device.place,
-                     text=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} waits for up to {wait:g} s for a "
+            yield diagnostic_at(device.parameters[own][1] if own else told.place if told else device.place, device.place,
+                     message=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} waits for up to {wait:g} s for a "
                           "node that writes its memory: it is given up before that, and the dump is cut short")
         if time < waits(device) and device.type.startswith("fence_") and device.type not in _NO_POWER:
-            yield at(device.parameters[own][1] if own else told.place if told else device.place,
-                     text=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} ({device.type}) waits for up to "
+            yield diagnostic_at(device.parameters[own][1] if own else told.place if told else device.place,
+                     message=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} ({device.type}) waits for up to "
                           f"{waits(device):g} s until the node is off (power_timeout): it is given up before that")
     for place, (places, texts) in found.items():
-        yield at(place, *places, text="; ".join(texts))
+        yield diagnostic_at(place, *places, message="; ".join(texts))
 
 
 def _property(config: SourceConfig, name: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import InputFile, lines
 from fenceline.config.adopt.original import SourceConfig
 
@@ -59,5 +59,5 @@ def filtered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for what, protocol, port in dict.fromkeys(_needed(config)) if drops else ():
             names = ("vrrp", "112") if protocol == "vrrp" else (protocol,)
             if not any(_lets_in(file, name, port) for name in names):
-                yield at(drops[0], text=f"{what} is not let in ({protocol}{f' {port}' if port else ''}): the nodes do "
+                yield diagnostic_at(drops[0], message=f"{what} is not let in ({protocol}{f' {port}' if port else ''}): the nodes do "
                                         "not hear each other")

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.lint.haproxy import sections
@@ -105,22 +105,22 @@ def _slips(file: File, block: Directive, known: frozenset[str], within: frozense
             yield from _slips(file, one, known, within)
 
 
-@rule("keepalived-word-unknown", "keepalived.conf(5)", BY_LOSS)
+@rule("keepalived-word-unknown", "keepalived.conf(5)", SHOWN_BY_POWER_LOSS)
 def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What keepalived reports when it starts, and ignores."""
     for one in config.keepalived:
         for place, word, meant in _slips(one, one.root, _WORDS["keepalived"], _WORDS["blocks"]):
-            yield at(place, text=f"there is no {word}, but {meant}: keepalived ignores it")
+            yield diagnostic_at(place, message=f"there is no {word}, but {meant}: keepalived ignores it")
 
 
-@rule("drbd-word-unknown", "drbd.conf(5)", BY_LOSS)
+@rule("drbd-word-unknown", "drbd.conf(5)", SHOWN_BY_POWER_LOSS)
 def of_mirrors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What drbdadm does not read, and nothing beside it."""
     for one in config.drbd:
         for place, word, meant in _slips(one, one.root, _WORDS["drbd"], None):
-            yield at(place, text=f"there is no {word}, but {meant}: drbdadm refuses the file")
+            yield diagnostic_at(place, message=f"there is no {word}, but {meant}: drbdadm refuses the file")
         for told in _unended(one.root):
-            yield at(one.at(told), text=f"there is no semicolon after {told.name}: drbdadm refuses the file")
+            yield diagnostic_at(one.at(told), message=f"there is no semicolon after {told.name}: drbdadm refuses the file")
 
 
 def _unended(block: Directive) -> Iterator[Directive]:
@@ -131,20 +131,20 @@ def _unended(block: Directive) -> Iterator[Directive]:
             yield one
 
 
-@rule("heartbeat-word-unknown", "ha.cf(5); heartbeat's source, config.c: Illegal directive", BY_LOSS)
+@rule("heartbeat-word-unknown", "ha.cf(5); heartbeat's source, config.c: Illegal directive", SHOWN_BY_POWER_LOSS)
 def of_heartbeat(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One such word, and heartbeat does not start."""
     for one in config.ha_cf:
         for line, words in one.lines:
             if meant := nearly(words[0].lower(), _WORDS["heartbeat"]):
-                yield at(one.at(line), text=f"there is no {words[0]}, but {meant}: heartbeat does not start")
+                yield diagnostic_at(one.at(line), message=f"there is no {words[0]}, but {meant}: heartbeat does not start")
         for word, (known, what) in _HEARTBEAT_TAKES.items():
             for line, words in one.all(word):
                 if words and not re.search(known, " ".join(words).lower()):
-                    yield at(one.at(line), text=f"{word} {' '.join(words)}: {what}: heartbeat does not start")
+                    yield diagnostic_at(one.at(line), message=f"{word} {' '.join(words)}: {what}: heartbeat does not start")
 
 
-@rule("proxy-word-unknown", "HAProxy, Configuration Manual: keywords", BY_LOSS)
+@rule("proxy-word-unknown", "HAProxy, Configuration Manual: keywords", SHOWN_BY_POWER_LOSS)
 def of_proxies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What HAProxy does not start with: it runs on with what it read before, until it is started anew."""
     for one in (one for file in sections(config) for one in file
@@ -152,15 +152,15 @@ def of_proxies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for number, words in one.lines:
             name = words[1] if words[0] == "no" and len(words) > 1 else words[0]
             if len(name) > 3 and (meant := nearly(name, _WORDS["haproxy"])):
-                yield at(one.source.at(number), text=f"there is no {name}, but {meant}: HAProxy does not start with it")
+                yield diagnostic_at(one.source.at(number), message=f"there is no {name}, but {meant}: HAProxy does not start with it")
 
 
-@rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", BY_LOSS)
+@rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
 def of_cman(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What the schema does not know: cman does not start, or the default holds."""
     source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root is not None else ():
         for word in one.attributes if one.tag in _CMAN else ():
             if (meant := nearly(word, _CMAN[one.tag])) and meant not in one.attributes:
-                yield at(source.at(one.line), text=f"<{one.tag}> has no {word}, but {meant}: cman does not start with "
+                yield diagnostic_at(source.at(one.line), message=f"<{one.tag}> has no {word}, but {meant}: cman does not start with "
                                                    "it, or ignores it")

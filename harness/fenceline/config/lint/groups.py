@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES
-from fenceline.config.adopt.finding import BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 
@@ -13,7 +13,7 @@ _WHY = {"ordered": "its members start at once, what needs a disk before that is 
         "collocated": "its members may be on different nodes"}
 
 
-@cib_rule("group-loose", "Pacemaker Explained, groups: ordered, collocated", BY_TAKEOVER)
+@cib_rule("group-loose", "Pacemaker Explained, groups: ordered, collocated", SHOWN_BY_TAKEOVER)
 def loose(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group whose members are not together, or in no order."""
     cib = config.cib
@@ -24,10 +24,10 @@ def loose(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             # addresses need nothing of each other
             if not is_true(meta, word, True) and not (word == "ordered" and all(
                     part.type in (*ADDRESSES, "IPv6addr") for part in members)):
-                yield at(meta[word][1], text=f"{one.get('id')}: {word} is off: {why}")
+                yield diagnostic_at(meta[word][1], message=f"{one.get('id')}: {word} is off: {why}")
 
 
-@cib_rule("against-its-group", "Pacemaker Explained, groups: together, and in their order", BY_TAKEOVER)
+@cib_rule("against-its-group", "Pacemaker Explained, groups: together, and in their order", SHOWN_BY_TAKEOVER)
 def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Members of one group that may not meet, or wait for one that comes later."""
     cib = config.cib
@@ -39,15 +39,15 @@ def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         inside = next((name for name, part in ((one, other), (other, one)) if name != part and name not in cib.clones
                        and part in {member.id for member in cib.units.get(name, ())}), None)
         if inside and is_order and told.get("kind", "Mandatory") == "Mandatory" and told.get("score") != "0":
-            yield at(cib.at(told), text=f"{told.get('id')}: {one} waits for {other}, and one of them is a part of the "
+            yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} waits for {other}, and one of them is a part of the "
                                         "other: neither is ever done")
         if group is None or one == other:
             continue
         names = [part.id for part in group]
         if is_order and names.index(one) < names.index(other) and told.get("kind", "Mandatory") == "Mandatory" \
                 and told.get("score", "INFINITY") != "0" and told.get("first-action") in ("", "start"):
-            yield at(cib.at(told), text=f"{told.get('id')}: {one} waits for {other}, which comes later in their group: "
+            yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} waits for {other}, which comes later in their group: "
                                         "neither starts")
         elif not is_order and points(told.get("score", "INFINITY")) <= -INFINITY:
-            yield at(cib.at(told), text=f"{told.get('id')}: {one} may not be where {other} is, and both are in one "
+            yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} may not be where {other} is, and both are in one "
                                         f"group: {names[max(names.index(one), names.index(other))]} never starts")

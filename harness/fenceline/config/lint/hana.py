@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_REPLICATION, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REPLICATION_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
@@ -16,7 +16,7 @@ _TOLD = "SAPHanaSR(7), SAPHanaSR.py(7): global.ini, sudoers"
 _HOOK = re.compile(r"(sap|sus)hanasr|srmultitarget", re.IGNORECASE)
 
 
-@cib_rule("hana-without-hook", _TOLD, BY_REPLICATION)
+@cib_rule("hana-without-hook", _TOLD, SHOWN_BY_REPLICATION_LOSS)
 def without_hook(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that does not tell the cluster that its replication broke."""
     if not any(one.type in ("SAPHana", "SAPHanaController") for one in config.cib.resources):
@@ -28,12 +28,12 @@ def without_hook(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         hooks = [value for (section, word), (value, _) in told.told.items()
                  if section.startswith("ha_dr_provider") and word == "provider"]
         if not any(_HOOK.search(one) for one in hooks):
-            yield at(told.heads.get("system_replication", file.source.at(1)),
-                     text="no [ha_dr_provider_SAPHanaSR]: the cluster learns too late that the replication broke, and "
+            yield diagnostic_at(told.heads.get("system_replication", file.source.at(1)),
+                     message="no [ha_dr_provider_SAPHanaSR]: the cluster learns too late that the replication broke, and "
                           "promotes a site without the last records")
 
 
-@cib_rule("hana-hook-not-allowed", _TOLD, BY_REPLICATION)
+@cib_rule("hana-hook-not-allowed", _TOLD, SHOWN_BY_REPLICATION_LOSS)
 def not_allowed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A hook that may set the attribute of another system only."""
     systems = {one.value("SID").lower() for one in config.cib.resources if one.type.startswith("SAPHana")} - {""}
@@ -41,7 +41,7 @@ def not_allowed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         match = re.match(r"\s*(?!#)(?:(\w{3})adm\s)?.*crm_attribute.*\bhana_(\w{3})_", line)
         strange = [one for one in match.groups() if one and one.lower() not in systems] if match else []
         if strange:
-            yield at(source.at(number), text=f"{strange[0]} is no system of this cluster ({', '.join(sorted(systems))}"
+            yield diagnostic_at(source.at(number), message=f"{strange[0]} is no system of this cluster ({', '.join(sorted(systems))}"
                                              "): the hook may not tell it that the replication broke")
 
 
@@ -58,5 +58,5 @@ def stops_along(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             {"symmetrical": (one.get("symmetrical"), "")}, "symmetrical", True)
         if is_firm and any(runs(first, "SAPHanaTopology") and runs(then, "SAPHana", "SAPHanaController")
                            for then, first in cib.ties(one)):
-            yield at(cib.at(one), text=f"{one.get('id')} is mandatory both ways: when the topology's agent fails, "
+            yield diagnostic_at(cib.at(one), message=f"{one.get('id')} is mandatory both ways: when the topology's agent fails, "
                                        "which only looks, the database is stopped")

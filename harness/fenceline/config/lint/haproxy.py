@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.finding import BY_DEATH, BY_KILL, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
@@ -21,7 +21,7 @@ _SECTIONS = frozenset({"global", "defaults", "frontend", "backend", "listen", "p
                        "mailers", "program", "cache", "http-errors", "ring", "log-forward", "fcgi-app"})
 
 
-@rule("proxy-not-ready", "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind", BY_LOSS)
+@rule("proxy-not-ready", "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind", SHOWN_BY_POWER_LOSS)
 def not_ready(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that runs on both nodes, and can't start where the address is not. Only who sees the nodes' sysctl
     knows."""
@@ -41,8 +41,8 @@ def not_ready(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             and match[2] in there and not re.search(r"\btransparent\b", line)
             and not moves("haproxy" if match[1] == "bind" else "nginx|httpd|apache")]
         if binds:
-            yield at(*(place for place, _ in told), *(place for place, _ in binds), remark=not told,
-                     text=f"{' and '.join(dict(map(reversed, binds)))} is bound on the node that does not have it, "
+            yield diagnostic_at(*(place for place, _ in told), *(place for place, _ in binds), is_note=not told,
+                     message=f"{' and '.join(dict(map(reversed, binds)))} is bound on the node that does not have it, "
                           "too: the proxy does not start there, unless net.ipv4.ip_nonlocal_bind is 1")
 
 
@@ -97,7 +97,7 @@ def _every(config: SourceConfig) -> Iterator[Section]:
     return (one for file in sections(config) for one in file)
 
 
-@rule("proxy-without-check", "HAProxy, Configuration Manual: server, check", BY_DEATH)
+@rule("proxy-without-check", "HAProxy, Configuration Manual: server, check", SHOWN_BY_REAL_SERVER_LOSS)
 def unchecked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of several servers one that nobody looks at."""
     for one in _every(config):
@@ -106,11 +106,11 @@ def unchecked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         servers = one.all("server")
         for place, words in servers if len(servers) > 1 else ():
             if "check" not in words and "backup" not in words:
-                yield at(place, text=f"server {' '.join(words[1:3])} has no check: HAProxy sends clients to it when it "
+                yield diagnostic_at(place, message=f"server {' '.join(words[1:3])} has no check: HAProxy sends clients to it when it "
                                      "is dead, too")
 
 
-@rule("proxy-server-twice", "HAProxy, Configuration Manual: server, cookie", BY_DEATH)
+@rule("proxy-server-twice", "HAProxy, Configuration Manual: server, cookie", SHOWN_BY_REAL_SERVER_LOSS)
 def server_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two servers of a backend that are one: it is lost as a whole."""
     for one in _every(config):
@@ -121,10 +121,10 @@ def server_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 if value and (first := seen.setdefault((what, value), place)) != place:
                     why = "there is a server less than it seems, and no other takes over from it" if what == "is at" \
                         else "clients of one are sent to the other, which does not know them"
-                    yield at(place, first, text=f"server {words[1]} {what} {value}, as another one: {why}")
+                    yield diagnostic_at(place, first, message=f"server {words[1]} {what} {value}, as another one: {why}")
 
 
-@rule("proxy-refuses", "HAProxy, Configuration Manual: use_backend, server, peers", BY_LOSS)
+@rule("proxy-refuses", "HAProxy, Configuration Manual: use_backend, server, peers", SHOWN_BY_POWER_LOSS)
 def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What HAProxy does not start with: it runs on with what it read before, until it is started anew."""
     every = list(_every(config))  # one folder may have the parts of one configuration
@@ -142,7 +142,7 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                       if "resolvers" in words and "default" not in words]
             for kind, place, name in named:
                 if name and "%" not in name[0] and name[0] not in known[kind]:
-                    yield at(place, text=f"there is no {kind} {name[0]} (but {', '.join(sorted(known[kind])) or 'none'}"
+                    yield diagnostic_at(place, message=f"there is no {kind} {name[0]} (but {', '.join(sorted(known[kind])) or 'none'}"
                                          "): HAProxy does not start with it")
             acls = {words[1] for part in file if part in (one, file[0]) or part.kind == "defaults"
                     for _, words in part.all("acl") if len(words) > 1}
@@ -150,16 +150,16 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 wanted = _asked(words)
                 # those of HAProxy's own are in capitals
                 if strange := [name for name in wanted if name not in acls and not name.isupper()]:
-                    yield at(place, text=f"{one.name}: there is no acl {' '.join(strange)}: HAProxy does not start "
+                    yield diagnostic_at(place, message=f"{one.name}: there is no acl {' '.join(strange)}: HAProxy does not start "
                                          "with it")
             for place, words in one.all("bind"):
                 if "ssl" in words and not {"crt", "crt-list", "default-crt", "strict-sni", "generate-certificates"} & {
                         *words, *(word for _, usual in file[0].all("ssl-default-bind-options") for word in usual)}:
-                    yield at(place, text=f"{one.name}: ssl without a certificate (crt): HAProxy does not start with it")
+                    yield diagnostic_at(place, message=f"{one.name}: ssl without a certificate (crt): HAProxy does not start with it")
             seen: dict[str, str] = {}
             for place, words in one.all("server"):
                 if len(words) > 1 and (first := seen.setdefault(words[1], place)) != place:
-                    yield at(place, first, text=f"{one.name}: two servers are called {words[1]}: HAProxy does not "
+                    yield diagnostic_at(place, first, message=f"{one.name}: two servers are called {words[1]}: HAProxy does not "
                                                 "start with it")
 
 
@@ -173,7 +173,7 @@ def _asked(words: tuple[str, ...]) -> list[str]:
     return [name.lstrip("!") for name in text.split() if name not in ("or", "||", "!", "and") and '"' not in text]
 
 
-@rule("proxy-modes", "HAProxy, Configuration Manual: mode, bind, timeout, http-check expect", BY_KILL)
+@rule("proxy-modes", "HAProxy, Configuration Manual: mode, bind, timeout, http-check expect", SHOWN_BY_KILL)
 def modes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Frontends that share a port, a backend that speaks otherwise, times that are in milliseconds."""
     for file in sections(config):
@@ -183,25 +183,25 @@ def modes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for place, words in (*one.all("default_backend"), *one.all("use_backend")):
                 other = told.get(words[1])
                 if other is not None and one.mode != other.mode:
-                    yield at(*(there for there, _ in other.all("mode")), place,
-                             text=f"{one.name} has mode {one.mode}, and {other.name} mode {other.mode}: HAProxy does "
+                    yield diagnostic_at(*(there for there, _ in other.all("mode")), place,
+                             message=f"{one.name} has mode {one.mode}, and {other.name} mode {other.mode}: HAProxy does "
                                   "not start with it")
             for place, words in one.all("bind"):
                 if binds.setdefault(words[1], place) != place:
-                    yield at(place, binds[words[1]], text=f"{words[1]} is bound twice: each gets some of the clients")
+                    yield diagnostic_at(place, binds[words[1]], message=f"{words[1]} is bound twice: each gets some of the clients")
             for place, words in one.all("timeout"):
                 # to connect within some milliseconds may be meant, where it says so
                 match = re.fullmatch(r"(\d{1,9})" if words[1] == "connect" else r"(\d{1,9})(ms)?", "".join(words[2:3]))
                 if words[1] in ("client", "server", "connect") and match and 0 < int(match[1]) < _SHORTEST:
-                    yield at(place, text=f"{' '.join(words)} is {match[1]} ms: nobody answers as fast; seconds are "
+                    yield diagnostic_at(place, message=f"{' '.join(words)} is {match[1]} ms: nobody answers as fast; seconds are "
                                          "meant")
             for place, words in one.all("http-check", "expect"):
                 if re.search(r"(?<!! )\br?status \^?5", " ".join(words)):
-                    yield at(place, text=f"{' '.join(words)}: a server that works is taken for dead, and one that "
+                    yield diagnostic_at(place, message=f"{' '.join(words)}: a server that works is taken for dead, and one that "
                                          "fails gets the clients")
 
 
-@rule("proxy-peer-unknown", "HAProxy, Configuration Manual: peers; -L: a peer is called as its host", BY_LOSS)
+@rule("proxy-peer-unknown", "HAProxy, Configuration Manual: peers; -L: a peer is called as its host", SHOWN_BY_POWER_LOSS)
 def peers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that does not find itself among those who share their tables."""
     members = {short_name(name) for name in config.members}
@@ -211,11 +211,11 @@ def peers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         strange, missing = told.keys() - members, members - told.keys()
         if len(strange) == len(missing) == 1 and len(told) > 1 and "localpeer" not in one.source.text:
             name = strange.pop()
-            yield at(told[name], text=f"peer {name} is no node, and {missing.pop()} is no peer: it does not find "
+            yield diagnostic_at(told[name], message=f"peer {name} is no node, and {missing.pop()} is no peer: it does not find "
                                       "itself, and shares no table: after a failover clients lose their servers")
 
 
-@rule("proxy-asks-itself", "HAProxy, Configuration Manual: bind, server", BY_LOSS)
+@rule("proxy-asks-itself", "HAProxy, Configuration Manual: bind, server", SHOWN_BY_POWER_LOSS)
 def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that is the proxy's own address, and one that only its own node may ask."""
     there, own = floating_anywhere(config), own_addresses(config)
@@ -235,11 +235,11 @@ def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 if is_node and address not in there and port in everywhere:
                     taken.setdefault(port, {})[words[1]] = place
                 elif address in there and port in ports:
-                    yield at(place, text=f"{words[1]} is {address}:{port}, where HAProxy itself listens: it asks "
+                    yield diagnostic_at(place, message=f"{words[1]} is {address}:{port}, where HAProxy itself listens: it asks "
                                          "itself, again and again, until it has no connection left")
         for port, places in taken.items():
-            yield at(everywhere[port], *places.values(),
-                     text=f"HAProxy wants port {port} at all addresses of the node, and on {' and '.join(places)}, of "
+            yield diagnostic_at(everywhere[port], *places.values(),
+                     message=f"HAProxy wants port {port} at all addresses of the node, and on {' and '.join(places)}, of "
                           "the same nodes, the service behind it has it: one of the two does not start")
         for_clients = [(place, address) for (name, address), place in binds.items()
                        if not re.search("stat|admin|metric", name)]
@@ -247,11 +247,11 @@ def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if shut and there and all(place in shut for place, _ in for_clients) and not any(
                 address in one.source.text for address in shut.values()
                 for one in config.own if one.source is not file[0].source):
-            yield at(*shut, text=f"HAProxy listens on {' '.join(shut.values())} alone: nobody reaches it at "
+            yield diagnostic_at(*shut, message=f"HAProxy listens on {' '.join(shut.values())} alone: nobody reaches it at "
                                  f"{', '.join(sorted(there))}")
 
 
-@rule("proxy-speaks-otherwise", "HAProxy, Configuration Manual: mode, server, ssl", BY_LOSS)
+@rule("proxy-speaks-otherwise", "HAProxy, Configuration Manual: mode, server, ssl", SHOWN_BY_POWER_LOSS)
 def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HTTP with a database, or without TLS at a port for it."""
     for one in _every(config):
@@ -259,13 +259,13 @@ def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for place, words in one.all("server") if one.mode == "http" else ():
             port = "".join(words[2:3]).rpartition(":")[2]
             if port in NO_HTTP:
-                yield at(place, *(there for there, _ in one.inherits("mode")),
-                         text=f"{one.name}: mode http, and on port {port} is {NO_HTTP[port]}: no client gets through")
+                yield diagnostic_at(place, *(there for there, _ in one.inherits("mode")),
+                         message=f"{one.name}: mode http, and on port {port} is {NO_HTTP[port]}: no client gets through")
             elif port == "443" and not {"ssl", "send-proxy"} & {*words, *usual}:
-                yield at(place, text=f"{one.name}: {words[1]} is asked on port 443 without ssl: it refuses that")
+                yield diagnostic_at(place, message=f"{one.name}: {words[1]} is asked on port 443 without ssl: it refuses that")
 
 
-@rule("proxy-left-disabled", "HAProxy, Configuration Manual: server, disabled", BY_DEATH)
+@rule("proxy-left-disabled", "HAProxy, Configuration Manual: server, disabled", SHOWN_BY_REAL_SERVER_LOSS)
 def disabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Servers that were taken out, and left so."""
     for one in _every(config):
@@ -274,12 +274,12 @@ def disabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             "weight" in words[:-1] and words[words.index("weight") + 1] == "0")]
         if out and len(servers) - len(out) < 2:
             names = ", ".join(words[1] for _, words in out)
-            yield at(*(place for place, _ in out),
-                     text=f"{one.name}: {names} disabled, or without weight: {len(servers) - len(out)} of "
+            yield diagnostic_at(*(place for place, _ in out),
+                     message=f"{one.name}: {names} disabled, or without weight: {len(servers) - len(out)} of "
                           f"{len(servers)} servers left: nobody takes over from it")
 
 
-@rule("proxy-slow-check", "HAProxy, Configuration Manual: server, inter, fall", BY_DEATH)
+@rule("proxy-slow-check", "HAProxy, Configuration Manual: server, inter, fall", SHOWN_BY_REAL_SERVER_LOSS)
 def slow(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A dead server that gets clients for longer than the service may be away."""
     for one in _every(config):
@@ -287,7 +287,7 @@ def slow(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
             told = {word: words[words.index(word) + 1] for word in ("inter", "fall") if word in words[:-1]}
             wait = _seconds(told.get("inter", "")) * (int(fall) if (fall := told.get("fall", "3")).isdigit() else 3)
             if wait > max(budget, 60.0):
-                yield at(place, text=f"inter {told['inter']}: {wait:g} s until a dead server is noticed, and the "
+                yield diagnostic_at(place, message=f"inter {told['inter']}: {wait:g} s until a dead server is noticed, and the "
                                      f"budget is {budget:g} s")
 
 
@@ -297,7 +297,7 @@ def _seconds(text: str) -> float:
 
 
 @rule("proxy-several-writers", "MariaDB, Galera Cluster, known limitations: conflicting writes are rolled back",
-      BY_DEATH)
+      SHOWN_BY_REAL_SERVER_LOSS)
 def writers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Writes to all nodes of a database at once: two that meet are refused, and a replica has what others don't."""
     is_galera = any(re.search(r"wsrep|galera", one.source.text, re.IGNORECASE) for one in config.files)
@@ -313,17 +313,17 @@ def writers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         sticks = any(words[:1] == ("stick",) for _, words in one.all("stick")) or any(
             words[1:2] == ("first",) for _, words in one.all("balance"))
         if len(active) > 1 and (is_writer or (is_galera and not is_reader)) and not chooses and not sticks:
-            yield at(*(place for place, _ in active[1:]), active[0][0],
-                     text=f"{one.name}: {' and '.join(words[1] for _, words in active)} are all written to: of two "
+            yield diagnostic_at(*(place for place, _ in active[1:]), active[0][0],
+                     message=f"{one.name}: {' and '.join(words[1] for _, words in active)} are all written to: of two "
                           "writes that meet one is rolled back; all but one are to be backup")
 
 
-@rule("proxy-check-of-a-port", "HAProxy, Configuration Manual: option httpchk; clustercheck", BY_DEATH)
+@rule("proxy-check-of-a-port", "HAProxy, Configuration Manual: option httpchk; clustercheck", SHOWN_BY_REAL_SERVER_LOSS)
 def of_a_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that answers 503 of a node which is not synced, and nobody reads the answer."""
     for one in _every(config):
         told = [(place, words) for place, words in (*one.all("default-server"), *one.all("server"))
                 if "9200" in words and words[words.index("9200") - 1] == "port"]
         if told and not one.inherits("option", "httpchk") and not one.all("http-check"):
-            yield at(told[0][0], text=f"{one.name}: port 9200 is asked without option httpchk: it is open on a node "
+            yield diagnostic_at(told[0][0], message=f"{one.name}: port 9200 is asked without option httpchk: it is open on a node "
                                       "that is not synced, too: clients are sent there")

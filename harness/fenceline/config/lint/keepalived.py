@@ -10,7 +10,7 @@ from itertools import permutations
 from pathlib import PurePosixPath
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_NOTHING, BY_RETURN, FINDINGS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_REJOIN, RULES, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import InputFile
 from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
@@ -113,7 +113,7 @@ def proxy_weight(config: SourceConfig) -> int:
     return 0
 
 
-@rule("master-nopreempt", "keepalived.conf(5), nopreempt: the initial state must be BACKUP", BY_RETURN)
+@rule("master-nopreempt", "keepalived.conf(5), nopreempt: the initial state must be BACKUP", SHOWN_BY_REJOIN)
 def master_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """nopreempt is cleared where the initial state is MASTER."""
     places, names = [], []
@@ -123,34 +123,34 @@ def master_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 places.append(one.at("nopreempt"))
                 names.append(name)
     if places:
-        yield at(*places, text=f"nopreempt with the initial state MASTER ({', '.join(dict.fromkeys(names))}): "
+        yield diagnostic_at(*places, message=f"nopreempt with the initial state MASTER ({', '.join(dict.fromkeys(names))}): "
                                "keepalived clears it, and the addresses go back as soon as the lost node returns")
 
 
-@rule("two-masters", "keepalived.conf(5), state, priority", BY_RETURN)
+@rule("two-masters", "keepalived.conf(5), state, priority", SHOWN_BY_REJOIN)
 def same_priority(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Both directors want the same with the same right."""
     for name, told in instances(config).items():
         ranks = [one.priority for one in told]
         if len(set(ranks)) < len(ranks) and sum(one.is_master for one in told) > 1:
-            yield at(*(one.at("priority") for one in told),
-                     text=f"{name}: two MASTERs of the same priority {ranks[0]}: the higher address decides")
+            yield diagnostic_at(*(one.at("priority") for one in told),
+                     message=f"{name}: two MASTERs of the same priority {ranks[0]}: the higher address decides")
         elif len(set(ranks)) < len(ranks) == 2 and any(one.is_master for one in told):
-            yield at(*(one.at("priority") for one in reversed(told)),
-                     text=f"{name}: MASTER and BACKUP have the same priority {ranks[0]}: when the lost node returns, "
+            yield diagnostic_at(*(one.at("priority") for one in reversed(told)),
+                     message=f"{name}: MASTER and BACKUP have the same priority {ranks[0]}: when the lost node returns, "
                           "both have the addresses for a moment, and the higher address decides")
         if len(told) == 2 and len(set(ranks)) == 1 and not any(one.is_master or one.block.last("nopreempt")
                                                                for one in told):
-            yield at(*(one.at("priority") for one in reversed(told)), remark=True,
-                     text=f"{name}: both have the priority {ranks[0]}: who has the addresses is left to chance")
+            yield diagnostic_at(*(one.at("priority") for one in reversed(told)), is_note=True,
+                     message=f"{name}: both have the priority {ranks[0]}: who has the addresses is left to chance")
         twins = [one for one in told if len(told) > 2 and ranks.count(one.priority) == 2]
         if len(twins) == 2 and len(set(ranks)) > 1:
-            yield at(*(one.at("priority") for one in reversed(twins)),
-                     text=f"{name}: two of {len(told)} have the priority {twins[0].priority}: when the best one is "
+            yield diagnostic_at(*(one.at("priority") for one in reversed(twins)),
+                     message=f"{name}: two of {len(told)} have the priority {twins[0].priority}: when the best one is "
                           "lost both have the addresses for a moment, and the higher address decides")
         if pair := _other_way_round(told):
-            yield at(*(one.at("priority") for one in pair),
-                     text=f"{name}: the one that begins as MASTER has priority {pair[0].priority}, the other "
+            yield diagnostic_at(*(one.at("priority") for one in pair),
+                     message=f"{name}: the one that begins as MASTER has priority {pair[0].priority}, the other "
                           f"{pair[1].priority}: it loses the addresses as soon as that is there")
 
 
@@ -160,7 +160,7 @@ def _other_way_round(told: list[Instance]) -> tuple[Instance, Instance] | None:
     return (masters[0], best) if len(masters) == 1 and masters[0].priority < best.priority and not best.waits else None
 
 
-@rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", BY_RETURN)
+@rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
 def torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is to move together is so for one director only, or would rather be apart."""
     groups: dict[int, dict[frozenset[str], tuple[str, list[Instance]]]] = {}
@@ -174,24 +174,24 @@ def torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     # a group of one moves nothing along
     first, *others = [{names: told for names, told in mine.items() if len(names) > 1}
                       for mine in groups.values()] or [{}]
-    is_told = next(FINDINGS["sync-group-alone"](config, _budget), None) is not None
+    is_told = next(RULES["sync-group-alone"](config, _budget), None) is not None
     for other in others:
         if first.keys() != other.keys() and not is_told:
             alone = [pair[0] for here, there in ((other, first), (first, other)) for names, pair in here.items()
                      if names not in there]
-            yield at(*alone, text="the directors do not have the same sync groups: what moves together from one of "
+            yield diagnostic_at(*alone, message="the directors do not have the same sync groups: what moves together from one of "
                                   "them does not from the other")
     for names, (_, members) in first.items():
         told = [each for name, each in instances(config).items() if name in names]
         best = {id(max(each, key=lambda one: one.priority).file) for each in told
                 if len({one.priority for one in each}) > 1}
         if len(best) > 1 and not any(map(_other_way_round, told)):
-            yield at(*(one.at("priority") for one in members),
-                     text=f"{' and '.join(sorted(names))} are to move together, and prefer different directors: who "
+            yield diagnostic_at(*(one.at("priority") for one in members),
+                     message=f"{' and '.join(sorted(names))} are to move together, and prefer different directors: who "
                           "has them is left to chance")
 
 
-@rule("weight-cannot-matter", "keepalived.conf(5), vrrp_script: weight; nopreempt; sync_group_tracking_weight", BY_KILL)
+@rule("weight-cannot-matter", "keepalived.conf(5), vrrp_script: weight; nopreempt; sync_group_tracking_weight", SHOWN_BY_KILL)
 def weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that fails, and the addresses stay."""
     found: dict[str, tuple[str, ...]] = {}
@@ -228,24 +228,24 @@ def weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         groups = [(one, one.synced) for one in told if one.synced is not None]
         deaf = [(one, group) for one, group in groups if _ignores_weights(group) and any(_weighed(config, one))]
         if deaf and max(told, key=lambda one: one.priority) not in [one for one, _ in deaf]:  # that one is told above
-            yield at(*(one.file.at(group) for one, group in deaf), *(one.file.at(group) for one, group in groups),
-                     text="sync_group_tracking_weight is not on all directors: where it is missing a check with a "
+            yield diagnostic_at(*(one.file.at(group) for one, group in deaf), *(one.file.at(group) for one, group in groups),
+                     message="sync_group_tracking_weight is not on all directors: where it is missing a check with a "
                           "weight is ignored, and the addresses stay there when nothing answers")
     for cause, places in causes.items():  # what one line is to blame for is one
         beside = [found[place][1] for place in places]
         others = [other for place in places for other in found[place][2:]]
-        yield at(*places, *others, *beside, text=f"{' and '.join(found[place][0] for place in places)} can't matter: "
+        yield diagnostic_at(*places, *others, *beside, message=f"{' and '.join(found[place][0] for place in places)} can't matter: "
                                                  f"{cause}: the addresses stay where nothing answers")
 
 
-@rule("directors-differ", "keepalived.conf(5): the same virtual_router_id, advert_int and addresses on all", BY_NOTHING)
+@rule("directors-differ", "keepalived.conf(5): the same virtual_router_id, advert_int and addresses on all", SHOWN_BY_NOTHING)
 def directors_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Directors that don't hear each other, or have different addresses."""
     for name, told in instances(config).items():
         first, *others = told
         deaf = [found for other in others for found in _deaf(first, other)]
         for places, text in (*deaf, *(() if deaf else _unheard(told))):
-            yield at(*places, text=f"{name}: {text}: the two do not take each other's adverts, and both have the "
+            yield diagnostic_at(*places, message=f"{name}: {text}: the two do not take each other's adverts, and both have the "
                                    "addresses")
         for other in others:
             mine, theirs = ({address.name.removesuffix("/32"): address for address in one.block.inside(*MOVES)}
@@ -254,13 +254,13 @@ def directors_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 places = [one.file.at(next((told[word] for word in told if word in strange),
                                            one.block.last("virtual_ipaddress") or one.block))
                           for one, told in ((other, theirs), (first, mine))]
-                yield at(*places, text=f"{name}: not the same addresses: {', '.join(sorted(strange))}")
+                yield diagnostic_at(*places, message=f"{name}: not the same addresses: {', '.join(sorted(strange))}")
             for word in mine.keys() & theirs.keys() if first.word("interface") == other.word("interface") else ():
                 cards = [told.words[told.words.index("dev") + 1:][:1] if "dev" in told.words else (
                     one.word("interface"),) for one, told in ((first, mine[word]), (other, theirs[word]))]
                 if cards[0] != cards[1]:
-                    yield at(other.file.at(theirs[word]), first.file.at(mine[word]),
-                             text=f"{name}: {word} is on {' '.join(cards[1])} here and on {' '.join(cards[0])} there: "
+                    yield diagnostic_at(other.file.at(theirs[word]), first.file.at(mine[word]),
+                             message=f"{name}: {word} is on {' '.join(cards[1])} here and on {' '.join(cards[0])} there: "
                                   "after a failover it is in another network")
 
 
@@ -298,18 +298,18 @@ def _unheard(told: list[Instance]) -> Iterator[tuple[list[str], str]]:
         yield places, f"{source} is none of the other's unicast_peer"
 
 
-@rule("no-router-id", "keepalived.conf(5), virtual_router_id: from 1 to 255", BY_LOSS)
+@rule("no-router-id", "keepalived.conf(5), virtual_router_id: from 1 to 255", SHOWN_BY_POWER_LOSS)
 def no_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance that keepalived leaves away."""
     for one in (one for told in instances(config).values() for one in told):
         number = one.word("virtual_router_id")
         if not number.startswith("$") and not (number.isdigit() and 1 <= int(number) <= 255):
-            yield at(one.at("virtual_router_id"),
-                     text=f"{one.block.words[1]}: virtual_router_id {number or 'is missing'}: it is from 1 to 255: "
+            yield diagnostic_at(one.at("virtual_router_id"),
+                     message=f"{one.block.words[1]}: virtual_router_id {number or 'is missing'}: it is from 1 to 255: "
                           "keepalived does not start with it")
 
 
-@rule("router-id-twice", "keepalived.conf(5), virtual_router_id: unique on an interface", BY_LOSS)
+@rule("router-id-twice", "keepalived.conf(5), virtual_router_id: unique on an interface", SHOWN_BY_POWER_LOSS)
 def same_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two instances of one director that answer to the same number on the same network."""
     seen: dict[tuple[int, str, str, bool], Instance] = {}
@@ -318,13 +318,13 @@ def same_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             number = one.word("virtual_router_id")
             key = (id(one.file), one.word("interface"), number, one.is_6)
             if number and key in seen:
-                yield at(one.at("virtual_router_id"), seen[key].at("virtual_router_id"),
-                         text=f"{one.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id "
+                yield diagnostic_at(one.at("virtual_router_id"), seen[key].at("virtual_router_id"),
+                         message=f"{one.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id "
                               f"{number} on {one.word('interface')}: keepalived does not start with it")
             seen.setdefault(key, one)
 
 
-@rule("strict", "keepalived.conf(5), vrrp_strict, accept", BY_LOSS)
+@rule("strict", "keepalived.conf(5), vrrp_strict, accept", SHOWN_BY_POWER_LOSS)
 def strict(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The protocol to the letter: whoever does not own the address drops what is sent to it."""
     places, why = [], ""
@@ -339,10 +339,10 @@ def strict(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             places, why = [*places, here], "whatever clients send to the addresses is dropped, but for who has " \
                                            f"priority {OWNER}"
     if places:
-        yield at(*places, text=f"vrrp_strict: {why}")
+        yield diagnostic_at(*places, message=f"vrrp_strict: {why}")
 
 
-@rule("unknown-check", "keepalived.conf(5), track_script", BY_KILL)
+@rule("unknown-check", "keepalived.conf(5), track_script", SHOWN_BY_KILL)
 def track_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that is tracked and nowhere defined."""
     handed = {one.source.name for one in config.keepalived if not any(True for _ in one.root.all("vrrp_instance"))}
@@ -352,5 +352,5 @@ def track_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for word in ("track_script", "track_process"):
             for tracked in one.block.inside(word):
                 if defined(config, one.file, _TRACKS[word], tracked.name) is None:
-                    yield at(one.file.at(tracked), text=f"{word} {tracked.name}: there is no such {_TRACKS[word]}: "
+                    yield diagnostic_at(one.file.at(tracked), message=f"{word} {tracked.name}: there is no such {_TRACKS[word]}: "
                                                         "nothing is checked")

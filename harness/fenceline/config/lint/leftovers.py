@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from datetime import datetime
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_RETURN, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.placing import together
 from fenceline.config.convert.cib import until_restart
@@ -22,13 +22,13 @@ def _is_over(constraint: Element) -> bool:
     return bool(ends) and all(datetime.fromisoformat(end) < datetime.now() for end in ends)  # a day more or less
 
 
-@rule("left-ban", "crm_resource(8): --ban and --move make a constraint, --clear removes it", BY_LOSS)
+@rule("left-ban", "crm_resource(8): --ban and --move make a constraint, --clear removes it", SHOWN_BY_POWER_LOSS)
 def bans(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint of a move that was never cleared."""
     for one in config.cib.constraints("rsc_location") if config.cib else ():
         name = one.get("id")
         if name.startswith("drbd-fence-by-handler-"):
-            yield at(config.cib.at(one), text=f"{name} was left by DRBD's fencing of the peer: the other replica was "
+            yield diagnostic_at(config.cib.at(one), message=f"{name} was left by DRBD's fencing of the peer: the other replica was "
                                                 "outdated, and may not be promoted until it is up to date again")
         if not name.startswith(("cli-ban-", "cli-prefer-", "cli-standby-")):
             continue
@@ -37,26 +37,26 @@ def bans(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         text = (f"{where} may never run {one.get('rsc')}" if is_banned or name.startswith("cli-ban-") else
                 f"{one.get('rsc')} always goes back to {where}")
         if _is_over(one):
-            yield at(config.cib.at(one), remark=True,
-                     text=f"{name} was left by a move or a ban whose time is over: it does nothing any more")
+            yield diagnostic_at(config.cib.at(one), is_note=True,
+                     message=f"{name} was left by a move or a ban whose time is over: it does nothing any more")
         else:
-            yield at(config.cib.at(one), text=f"{name} was left by a move or a ban that was never cleared: {text}")
+            yield diagnostic_at(config.cib.at(one), message=f"{name} was left by a move or a ban that was never cleared: {text}")
 
 
-@rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", BY_LOSS)
+@rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_POWER_LOSS)
 def standby(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that runs nothing, or is not looked after."""
     for name, node in config.cib.nodes.items() if config.cib else ():
         told = config.cib.settings(node, "instance_attributes")
         for word, means in (("standby", "runs nothing"), ("maintenance", "is not looked after")):
             if is_true(told, word, False):
-                yield at(told[word][1], text=f"{name} is in {word}: it {means}")
+                yield diagnostic_at(told[word][1], message=f"{name} is in {word}: it {means}")
     source = config.cib.source if config.cib else None
     for name, word, _, line in until_restart(parse_xml(source)) if source and source.text.lstrip()[:1] == "<" else ():
-        yield at(source.at(line), text=f"{name} is in {word} until it restarts: nothing is taken over there")
+        yield diagnostic_at(source.at(line), message=f"{name} is in {word} until it restarts: nothing is taken over there")
 
 
-@rule("never-stays", "Pacemaker Explained, meta attributes: resource-stickiness", BY_RETURN)
+@rule("never-stays", "Pacemaker Explained, meta attributes: resource-stickiness", SHOWN_BY_REJOIN)
 def never_stays(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that would rather be anywhere else."""
     places: dict[str, list[str]] = {}
@@ -65,11 +65,11 @@ def never_stays(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if points(value) < 0:
             places.setdefault(place, []).append(one.id)
     for place, names in places.items():
-        yield at(place, text=f"resource-stickiness is less than 0 ({', '.join(names)}): it leaves the node where it is "
+        yield diagnostic_at(place, message=f"resource-stickiness is less than 0 ({', '.join(names)}): it leaves the node where it is "
                              "whenever another one may have it")
 
 
-@cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", BY_RETURN)
+@cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", SHOWN_BY_REJOIN)
 def goes_home(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that is to stay where it is, and prefers a node to everything."""
     cib = config.cib
@@ -82,12 +82,12 @@ def goes_home(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         is_firm = score >= INFINITY or score > sticky > len(stays)
         if stays and is_firm and told.get("node") and not told.get("id").startswith("cli-"):
             than = "everything" if score >= INFINITY else f"others by {score}, more than the {sticky} of where it is"
-            yield at(cib.at(told), remark=True,
-                     text=f"{stays[0].unit} prefers {told.get('node')} to {than}, and its resource-stickiness means "
+            yield diagnostic_at(cib.at(told), is_note=True,
+                     message=f"{stays[0].unit} prefers {told.get('node')} to {than}, and its resource-stickiness means "
                           "nothing: it moves again, and is away again, when that node returns")
 
 
-@cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", BY_RETURN)
+@cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", SHOWN_BY_REJOIN)
 def balanced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several services that nothing keeps where they are: they are dealt out anew when a node returns."""
     cib = config.cib
@@ -96,20 +96,20 @@ def balanced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     free = [parts for unit, parts in together(cib).items() if unit not in cib.clones.keys() | cib.tied | kept
             and not placed & {unit, *(one.id for one in parts)}]
     if len(free) > 1 and len(config.members) > 1:
-        yield at(*(parts[0].place for parts in free), remark=True,
-                 text=f"{' and '.join(parts[0].unit for parts in free)} have no resource-stickiness: Pacemaker deals "
+        yield diagnostic_at(*(parts[0].place for parts in free), is_note=True,
+                 message=f"{' and '.join(parts[0].unit for parts in free)} have no resource-stickiness: Pacemaker deals "
                       "them out evenly: when a lost node returns one of them is moved there, and is away again")
 
 
-@rule("left-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", BY_LOSS)
+@rule("left-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", SHOWN_BY_POWER_LOSS)
 def maintenance(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The whole cluster is left alone."""
     for word, means in (("maintenance-mode", "does nothing"), ("stop-all-resources", "runs nothing")):
         if config.cib is not None and config.cib.is_on(word, False):
-            yield at(config.option(word).place, text=f"{word} is on: the cluster {means}")
+            yield diagnostic_at(config.option(word).place, message=f"{word} is on: the cluster {means}")
 
 
-@rule("left-stopped", "Pacemaker Explained, meta attributes: target-role, is-managed", BY_LOSS)
+@rule("left-stopped", "Pacemaker Explained, meta attributes: target-role, is-managed", SHOWN_BY_POWER_LOSS)
 def stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that was stopped or let go by hand."""
     places: dict[str, list[str]] = {}
@@ -124,4 +124,4 @@ def stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if is_true(one.meta, "maintenance", False):
             places.setdefault(one.meta["maintenance"][1], []).append(f"{one.id} is in maintenance")
     for place, told in places.items():
-        yield at(place, text=f"{', '.join(told)}: the cluster does nothing for it")
+        yield diagnostic_at(place, message=f"{', '.join(told)}: the cluster does nothing for it")

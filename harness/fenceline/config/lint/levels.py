@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Cib, number, short_name
 from fenceline.config.adopt.fencetimes import ASK_ONLY, hosts, single
-from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.fencelevels import devices_in
 from fenceline.config.convert.xmltree import Element
@@ -29,7 +29,7 @@ def targets_of(cib: Cib, members: list[str], level: Element) -> tuple[str, list[
     return target, [node for node in (*members, *cib.remotes) if short_name(node) == short_name(target)], []
 
 
-@cib_rule("only-asked", "fence_kdump(8), fence_heuristics_ping(8): beside, or before, a device that switches", BY_HANG)
+@cib_rule("only-asked", "fence_kdump(8), fence_heuristics_ping(8): beside, or before, a device that switches", SHOWN_BY_HANG)
 def only_asked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node whose devices only ask it, or others: one without power never answers."""
     cib = config.cib
@@ -40,12 +40,12 @@ def only_asked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = [one for one in cib.devices if (one.id in names if mine else not hosts(one) or short_name(node) in {
             short_name(host) for host in hosts(one)})]
         if told and all(one.type in ASK_ONLY for one in told):
-            yield at(*(map(cib.at, mine) if mine else [one.place for one in told]), node=single(config, [node]),
-                     text=f"{node} has {' and '.join(one.id for one in told)} alone, which switches nothing: when it "
+            yield diagnostic_at(*(map(cib.at, mine) if mine else [one.place for one in told]), node=single(config, [node]),
+                     message=f"{node} has {' and '.join(one.id for one in told)} alone, which switches nothing: when it "
                           "has no power, or hangs, it is never fenced, and nobody takes over")
 
 
-@cib_rule("asked-too-late", "fence_kdump(8): in the level before the devices that switch", BY_HANG)
+@cib_rule("asked-too-late", "fence_kdump(8): in the level before the devices that switch", SHOWN_BY_HANG)
 def too_late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who writes his dump is switched off meanwhile."""
     cib = config.cib
@@ -59,12 +59,12 @@ def too_late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         first = next((other for other in before if switches & set(devices_in(other))), None)
         if names and names <= dumps and first is not None and not any(dumps & set(devices_in(other))
                                                                       for other in before):
-            yield at(cib.at(one), cib.at(first),
-                     text=f"{' and '.join(sorted(names))} is asked only where {first.get('devices')} failed: the node "
+            yield diagnostic_at(cib.at(one), cib.at(first),
+                     message=f"{' and '.join(sorted(names))} is asked only where {first.get('devices')} failed: the node "
                           "is switched off while it writes its dump")
 
 
-@cib_rule("level-unknown", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", BY_HANG)
+@cib_rule("level-unknown", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", SHOWN_BY_HANG)
 def levels(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A level for nobody, with a device that there is not, or with one that fences others."""
     cib = config.cib
@@ -76,20 +76,20 @@ def levels(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         whom, nodes, places = targets_of(cib, config.members, one)
         what = f"the level {one.get('index')} of {whom}"
         if missing := [name for name in names if name not in told]:
-            yield at(cib.at(one), text=f"{what} names {', '.join(missing)}, which is no device")
+            yield diagnostic_at(cib.at(one), message=f"{what} names {', '.join(missing)}, which is no device")
         if config.members and not nodes:
-            yield at(cib.at(one), text=f"{what} is for no node of the cluster ({', '.join(config.members)}): nobody "
+            yield diagnostic_at(cib.at(one), message=f"{what} is for no node of the cluster ({', '.join(config.members)}): nobody "
                                        "is fenced by it")
         # Pacemaker takes one topology for a node, that of its name first: others' levels are not put behind its own
         unheard = [node for node in nodes if not one.get("target") and short_name(node) in own]
         if nodes and len(unheard) == len(nodes):
-            yield at(cib.at(one), remark=True, text=f"{what} is never tried: {', '.join(nodes)} have levels by their "
+            yield diagnostic_at(cib.at(one), is_note=True, message=f"{what} is never tried: {', '.join(nodes)} have levels by their "
                                                     "own names, and Pacemaker takes those alone")
         wrong = [(name, index) for index, node in enumerate(nodes) for name in names
                  if told.get(name) and short_name(node) not in told[name] and (
                      node not in unheard or not told[name] & {short_name(each) for each in nodes})]
         if wrong:
             but = "" if len(nodes) == 1 else f", not {' and '.join(dict.fromkeys(nodes[index] for _, index in wrong))}"
-            yield at(cib.at(one), *(places[index] for _, index in wrong if places),
-                     text=f"{what} names {', '.join(dict.fromkeys(name for name, _ in wrong))}, which fences "
+            yield diagnostic_at(cib.at(one), *(places[index] for _, index in wrong if places),
+                     message=f"{what} names {', '.join(dict.fromkeys(name for name, _ in wrong))}, which fences "
                           f"{', '.join(sorted(told[wrong[0][0]]))} only{but}: it always fails")

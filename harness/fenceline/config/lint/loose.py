@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.needs import NO_SERVICE, torn_groups
 
@@ -43,7 +43,7 @@ def _lacks(cib: Cib, one: Primitive, group: list[Primitive], proxied: bool) -> s
 
 
 @cib_rule("left-alone", "Pacemaker Explained, groups and colocation: what is not bound is placed by itself",
-          BY_TAKEOVER)
+          SHOWN_BY_TAKEOVER)
 def left_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One resource beside the only group, which lacks just that."""
     cib = config.cib
@@ -52,22 +52,22 @@ def left_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     alone = [one for one in _alone(cib) if one.type not in ("ping", "pingd")]
     proxied = any(re.search(r"proxy_pass\s+https?://(127\.|localhost)", one.source.text) for one in config.own)
     if len(groups) == 1 and len(alone) == 1 and not cib.clones and (what := _lacks(cib, alone[0], groups[0], proxied)):
-        yield at(alone[0].place, text=f"{alone[0].id} is bound to nothing, and {groups[0][0].unit} has not {what}: the "
+        yield diagnostic_at(alone[0].place, message=f"{alone[0].id} is bound to nothing, and {groups[0][0].unit} has not {what}: the "
                                       "two may be on different nodes")
 
 
-@cib_rule("locks-missing", "Red Hat, Configuring GFS2; SUSE, OCFS2: DLM runs on every node", BY_TAKEOVER)
+@cib_rule("locks-missing", "Red Hat, Configuring GFS2; SUSE, OCFS2: DLM runs on every node", SHOWN_BY_TAKEOVER)
 def locks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster's file system, or its volumes, without who keeps their locks."""
     resources = config.cib.resources
     shared = [one for one in resources if one.value("vg_access_mode") == "lvmlockd"]
     if any(re.search("controld|dlm|clvm|o2cb|cman", one.type) for one in resources):
         if shared and not any(re.search("lvmlock", one.type) for one in resources):
-            yield at(shared[0].place, text=f"{shared[0].id}: vg_access_mode=lvmlockd, and nothing starts lvmlockd "
+            yield diagnostic_at(shared[0].place, message=f"{shared[0].id}: vg_access_mode=lvmlockd, and nothing starts lvmlockd "
                                            "(ocf:heartbeat:lvmlockd): it never starts")
         return
     needs = [one for one in resources if one.type == "lvmlockd" or one.value("fstype") == "gfs2"] or shared or [
         one for one in resources if one.value("vg_access_mode") == "clvmd"]
     if needs:
-        yield at(needs[0].place, text=f"{needs[0].id} needs DLM (ocf:pacemaker:controld), and nothing starts it: it "
+        yield diagnostic_at(needs[0].place, message=f"{needs[0].id} needs DLM (ocf:pacemaker:controld), and nothing starts it: it "
                                       "never starts")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.finding import BY_LOSS, BY_REPLICATION, BY_RETURN, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of
@@ -55,7 +55,7 @@ def _says(block: Directive, host: Directive, word: str) -> bool:
     return any(told.body is None for outer in places for told in outer.all(word))
 
 
-@rule("drbd-refuses", "drbdadm(8): conflicting use of an address, a device or a disk", BY_LOSS)
+@rule("drbd-refuses", "drbdadm(8): conflicting use of an address, a device or a disk", SHOWN_BY_POWER_LOSS)
 def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources, or volumes, that have the same port, minor or disk on one host."""
     seen: dict[tuple[str, str, str], tuple[str, str]] = {}
@@ -71,23 +71,23 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     f"{name} and {own} have the same {word} on {host} ({directive.words[-1]}): drbdadm "
                     "refuses both")))
     for place, (first, text) in told.items():
-        yield at(place, first, text=text)
+        yield diagnostic_at(place, first, message=text)
     for one in mirrors(config):
         hosts = [] if one.is_stacked else [on for on in one.block.all("on") if on.body is not None]
         apart = any(map(_ends, one.block.all("connection")))
         for word in ("device", "disk", *(() if apart else ("address",))):
             if missing := [host for host in hosts if not _says(one.block, host, word)]:
-                yield at(*(one.file.at(host) for host in missing), one.file.at(one.block),
-                         text=f"{one.block.value}: no {word} of {' and '.join(host.value for host in missing)}: "
+                yield diagnostic_at(*(one.file.at(host) for host in missing), one.file.at(one.block),
+                         message=f"{one.block.value}: no {word} of {' and '.join(host.value for host in missing)}: "
                               "drbdadm refuses it")
         for address in (told for on in hosts for told in on.all("address")):
             port = re.search(r":(\d+)$", address.words[-1])
             if port is None or not 0 < int(port[1]) < 65536:
-                yield at(one.file.at(address), text=f"{one.block.value}: {address.value} has no port from 1 to 65535: "
+                yield diagnostic_at(one.file.at(address), message=f"{one.block.value}: {address.value} has no port from 1 to 65535: "
                                                     "drbdadm refuses it")
 
 
-@rule("drbd-drops-writes", "drbd.conf(5), after-sb-0pri, after-sb-1pri, after-sb-2pri, rr-conflict", BY_REPLICATION)
+@rule("drbd-drops-writes", "drbd.conf(5), after-sb-0pri, after-sb-1pri, after-sb-2pri, rr-conflict", SHOWN_BY_REPLICATION_LOSS)
 def drops(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """After a split brain one side's records are thrown away, and nobody is asked."""
     places: dict[str, str] = {}
@@ -97,23 +97,23 @@ def drops(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 places.setdefault(file.at(told), f"{told.name} {told.value}")
     for place, words in places.items():
         # while nobody is primary many a guide lets it choose
-        yield at(place, remark=words.startswith("after-sb-0pri"),
-                 text=f"{words}: after a split brain the records of one side are thrown away, and nobody is asked "
+        yield diagnostic_at(place, is_note=words.startswith("after-sb-0pri"),
+                 message=f"{words}: after a split brain the records of one side are thrown away, and nobody is asked "
                       "which")
 
 
-@rule("drbd-primary-at-boot", "drbd.conf(5), become-primary-on: not with a cluster manager", BY_RETURN)
+@rule("drbd-primary-at-boot", "drbd.conf(5), become-primary-on: not with a cluster manager", SHOWN_BY_REJOIN)
 def at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who is promoted is decided twice: by the cluster, and by DRBD's own start."""
     places = dict.fromkeys((file.at(told), told.value) for one in mirrors(config)
                            for file, told in one.all(("startup",), "become-primary-on"))
     clustered = config.cib is None or any(one.type == "drbd" for one in config.cib.resources)
     for place, value in places if clustered else ():
-        yield at(place, text=f"become-primary-on {value}: DRBD's own start promotes what the cluster is to promote: a "
+        yield diagnostic_at(place, message=f"become-primary-on {value}: DRBD's own start promotes what the cluster is to promote: a "
                              "node that boots may be primary beside the one that serves")
 
 
-@rule("drbd-other-address", "drbd.conf(5), address: of the host in whose section it is", BY_LOSS)
+@rule("drbd-other-address", "drbd.conf(5), address: of the host in whose section it is", SHOWN_BY_POWER_LOSS)
 def other_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Hosts with each other's addresses, as the nodelist has them."""
     nodes = nodes_of(config.corosync) if config.corosync else []
@@ -129,14 +129,14 @@ def other_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if all(ways) and len(set(ways)) > 1:
             # who is in a network by himself; of two the later one
             odd = min(reversed(range(len(ways))), key=lambda index: ways.count(ways[index]))
-            yield at(one.file.at(told[odd][1]), *(one.file.at(address) for _, address in told),
-                     text=f"{one.block.value}: {told[odd][1].words[-1]} is in another network than the other node's "
+            yield diagnostic_at(one.file.at(told[odd][1]), *(one.file.at(address) for _, address in told),
+                     message=f"{one.block.value}: {told[odd][1].words[-1]} is in another network than the other node's "
                           "address: they hardly connect, or when either network is lost they don't")
         wrong = [on.value for on, address in told
                  if owners.get(_host(address), short_name(on.value)) != short_name(on.value)]
         if len(wrong) > 1:
-            yield at(*(one.file.at(address) for on, address in told if on.value in wrong),
-                     text=f"{one.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect")
+            yield diagnostic_at(*(one.file.at(address) for on, address in told if on.value in wrong),
+                     message=f"{one.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect")
 
 
 def _unlike(every: list[tuple[Mirror, list[tuple[Directive, Directive]]]]) -> Iterator[Diagnostic]:
@@ -152,8 +152,8 @@ def _unlike(every: list[tuple[Mirror, list[tuple[Directive, Directive]]]]) -> It
             if host != short_name(on.value) or (near == _net(other) != _net(address)):
                 wrong.append((one.file.at(address), place if host != short_name(on.value) else where, address))
         if wrong:
-            yield at(*(place for place, _, _ in wrong), *(place for _, place, _ in wrong),
-                     text=f"{one.block.value}: {' and '.join(_host(address) for _, _, address in wrong)}: another "
+            yield diagnostic_at(*(place for place, _, _ in wrong), *(place for _, place, _ in wrong),
+                     message=f"{one.block.value}: {' and '.join(_host(address) for _, _, address in wrong)}: another "
                           "resource knows the node by another address: the two hardly connect")
 
 
@@ -167,7 +167,7 @@ def _host(address: Directive) -> str:
 
 
 @rule("drbd-fenced-by-old-script", "drbd-utils, scripts/crm-fence-peer.sh: it reads the disks' states in /proc/drbd, "
-      "where DRBD 9 has none", BY_REPLICATION)
+      "where DRBD 9 has none", SHOWN_BY_REPLICATION_LOSS)
 def old_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD 9 with the handler of 8.4: it bans nobody, and says that it failed."""
     places: dict[str, list[str]] = {}
@@ -180,11 +180,11 @@ def old_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if re.search(r"/crm-fence-peer\.sh\b", told.value):
                 places.setdefault(file.at(told), []).append(one.block.value)
     for place, names in places.items():
-        yield at(place, text=f"{', '.join(names)}: crm-fence-peer.sh is of DRBD 8.4, and this is DRBD 9: it finds no "
+        yield diagnostic_at(place, message=f"{', '.join(names)}: crm-fence-peer.sh is of DRBD 8.4, and this is DRBD 9: it finds no "
                              "state of the disks, and bans nobody; crm-fence-peer.9.sh does")
 
 
-@rule("drbd-stacked-wrong", "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address", BY_LOSS)
+@rule("drbd-stacked-wrong", "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address", SHOWN_BY_POWER_LOSS)
 def stacked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An upper resource that can't follow the lower one."""
     known = [one.block.value for one in mirrors(config)]
@@ -194,15 +194,15 @@ def stacked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             address = block.last("address")
             ip = re.sub(r":\d+$", "", address.words[-1]) if address else ""
             if block.value not in known:
-                yield at(one.file.at(block), text=f"{one.block.value}: there is no resource {block.value} (but "
+                yield diagnostic_at(one.file.at(block), message=f"{one.block.value}: there is no resource {block.value} (but "
                                                   f"{', '.join(name for name in known if name != one.block.value)})")
             elif there and ip and ip not in there:
-                yield at(one.file.at(address), text=f"{one.block.value}: {ip} is no address that moves "
+                yield diagnostic_at(one.file.at(address), message=f"{one.block.value}: {ip} is no address that moves "
                                                     f"({', '.join(sorted(there))}): after a failover the third place "
                                                     "hears nobody")
 
 
-@rule("drbd-lower-disk", "DRBD user's guide: a file system is made and mounted on the DRBD device", BY_REPLICATION)
+@rule("drbd-lower-disk", "DRBD user's guide: a file system is made and mounted on the DRBD device", SHOWN_BY_REPLICATION_LOSS)
 def lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The disk under the mirror is mounted, or offered to others: nothing is copied to the other node."""
     disks = {told.words[-1]: one.block.value for one in mirrors(config) if not one.is_stacked
@@ -216,14 +216,14 @@ def lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
              if one.type == "iSCSILogicalUnit" and "path" in one.parameters]
     for device, _, place in (*mounts(config), *units):
         if device in lower:
-            yield at(place, text=f"{device} is used, on which another DRBD resource is stacked ({lower[device]}): "
+            yield diagnostic_at(place, message=f"{device} is used, on which another DRBD resource is stacked ({lower[device]}): "
                                  "nothing that is written there is copied to the third place")
         if device in disks:
-            yield at(place, text=f"{device} is used, which is the disk under the DRBD resource {disks[device]}: "
+            yield diagnostic_at(place, message=f"{device} is used, which is the disk under the DRBD resource {disks[device]}: "
                                  "nothing that is written there is copied to the other node")
 
 
-@rule("drbd-not-connected", "drbd.conf(5), DRBD 9: node-id, connection-mesh, connection", BY_LOSS)
+@rule("drbd-not-connected", "drbd.conf(5), DRBD 9: node-id, connection-mesh, connection", SHOWN_BY_POWER_LOSS)
 def not_connected(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of three replicas two that never hear each other, or that have one number."""
     for one in (one for one in mirrors(config) if not one.is_stacked):  # joined by the hosts below them
@@ -233,8 +233,8 @@ def not_connected(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             told = on.last("node-id")
             first = seen.setdefault(told.value, told) if told is not None else None
             if first is not told:
-                yield at(one.file.at(told), one.file.at(first),
-                         text=f"{one.block.value}: two nodes have the node-id {told.value}: drbdadm refuses it")
+                yield diagnostic_at(one.file.at(told), one.file.at(first),
+                         message=f"{one.block.value}: two nodes have the node-id {told.value}: drbdadm refuses it")
         meshes = [told for mesh in one.block.all("connection-mesh") for told in mesh.all("hosts")]
         ties = [(told, list(map(short_name, told.words[1:]))) for told in meshes]
         ties += [(way, _ends(way)) for way in one.block.all("connection")]
@@ -242,13 +242,13 @@ def not_connected(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             strange = [name for name in names if name not in hosts]
             # a section that is called otherwise than the member is told by itself
             if strange and not (set(strange) <= set(config.members) and set(hosts) - set(config.members)):
-                yield at(one.file.at(told), text=f"{one.block.value}: {', '.join(strange)} has no section (but "
+                yield diagnostic_at(one.file.at(told), message=f"{one.block.value}: {', '.join(strange)} has no section (but "
                                                  f"{', '.join(hosts)}): drbdadm refuses it")
         if len(hosts) < 3 or any(set(names) - hosts.keys() for _, names in ties):
             continue
         missing = [f"{left} and {right}" for left, right in combinations(hosts, 2)
                    if not any({left, right} <= set(names) for _, names in ties)]
         if missing:
-            yield at(*(one.file.at(told) for told, _ in ties or [(one.block, [])]),
-                     text=f"{one.block.value}: no connection between {', '.join(missing)}: what one writes the other "
+            yield diagnostic_at(*(one.file.at(told) for told, _ in ties or [(one.block, [])]),
+                     message=f"{one.block.value}: no connection between {', '.join(missing)}: what one writes the other "
                           "never gets")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.storage import mirrors
 
@@ -39,27 +39,27 @@ def words(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for file, told in mirror.all((section,), word)[-1:]:
                 if told.value in wrong and file.at(told) not in seen:
                     seen.add(file.at(told))
-                    yield at(file.at(told), text=f"{' '.join(told.words)}: {wrong[told.value]}")
+                    yield diagnostic_at(file.at(told), message=f"{' '.join(told.words)}: {wrong[told.value]}")
         hosts = len(list(mirror.block.all("on", "floating")))
         for file, told in mirror.all(("options",), "quorum")[-1:]:
             # who is lost counts, and half is no majority
             if told.value in ("majority", "all", "2") and hosts == 2 and file.at(told) not in seen:
                 seen.add(file.at(told))
-                yield at(file.at(told), text=f"quorum {told.value} with two hosts: when one is lost, the other has "
+                yield diagnostic_at(file.at(told), message=f"quorum {told.value} with two hosts: when one is lost, the other has "
                                              "none, and stops writing (a third one without a disk would decide)")
         for (section, word), known in _VALUES.items():
             for file, told in mirror.all((section,), word)[-1:]:
                 if told.value not in known and nearly(told.value, known) and file.at(told) not in seen:
                     seen.add(file.at(told))
-                    yield at(file.at(told), text=f"{word} is {told.value}, which is none of {', '.join(known)}: DRBD "
+                    yield diagnostic_at(file.at(told), message=f"{word} is {told.value}, which is none of {', '.join(known)}: DRBD "
                                                  "does not start")
         for (section, word), (least, most) in _LIMITS.items():
             for file, told in mirror.all((section,), word)[-1:]:
                 if told.value.isdigit() and not least <= int(told.value) <= most and file.at(told) not in seen:
                     seen.add(file.at(told))
-                    yield at(file.at(told), text=f"{word} is {told.value}, and may be {least} to {most}: DRBD does not "
+                    yield diagnostic_at(file.at(told), message=f"{word} is {told.value}, and may be {least} to {most}: DRBD does not "
                                                  "start")
         for file, told in mirror.all(("handlers",), "fence-peer")[-1:]:
             if "-unfence-peer" in told.value and file.at(told) not in seen:
                 seen.add(file.at(told))
-                yield at(file.at(told), text="fence-peer calls what lets the peer in again: it is not fenced")
+                yield diagnostic_at(file.at(told), message="fence-peer calls what lets the peer in again: it is not fenced")

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from fenceline.config.adopt.agents import KNOWN_PORTS
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, FINDINGS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, RULES, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.advised import ADVISED
@@ -32,7 +32,7 @@ _TIMES = ("failure-timeout", "stonith-timeout", "cluster-recheck-interval", "dc-
           "priority-fencing-delay")
 
 
-@rule("agent-misspelt", "Pacemaker Explained, resource classes: the agent is a file of that name", BY_LOSS)
+@rule("agent-misspelt", "Pacemaker Explained, resource classes: the agent is a file of that name", SHOWN_BY_POWER_LOSS)
 def agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent, or a unit, that there is not."""
     own = " ".join(one.source.text + one.name for one in config.own)
@@ -41,15 +41,15 @@ def agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for line, words in file.lines:
             for word in (word.partition("::")[0] for word in words[1:]):
                 if (near := nearly(word, scripts)) and word not in own:
-                    yield at(file.at_word(line, word), text=f"there is no {word}, but {near}: it never starts")
+                    yield diagnostic_at(file.at_word(line, word), message=f"there is no {word}, but {near}: it never starts")
     for one in config.cib.primitives if config.cib else ():
         known = _AGENTS if one.provider == "heartbeat" else _KNOWN.get(one.kind, ())
         near = nearly(one.type.removesuffix(".service"), known)
         if near and one.type not in own:
-            yield at(one.place, text=f"{one.id}: there is no {one.type}, but {near}: it never starts")
+            yield diagnostic_at(one.place, message=f"{one.id}: there is no {one.type}, but {near}: it never starts")
 
 
-@cib_rule("no-number", "Pacemaker Explained: scores, times", BY_LOSS)
+@cib_rule("no-number", "Pacemaker Explained: scores, times", SHOWN_BY_POWER_LOSS)
 def numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A score or a time that is none: it is 0, or the default."""
     cib = config.cib
@@ -58,19 +58,19 @@ def numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for place, (word, value) in told.items():
         if value and ((word in _NUMBERS and not _SCORE.fullmatch(value))
                       or (word in _TIMES and seconds(value) is None and not re.fullmatch(r"-\d+\w*|P.*", value))):
-            yield at(place, text=f"{word} is {value}, which is no {'time' if word in _TIMES else 'number'}: it is "
+            yield diagnostic_at(place, message=f"{word} is {value}, which is no {'time' if word in _TIMES else 'number'}: it is "
                                  "ignored")
     for one in cib.constraints("rsc_location", "rsc_colocation", "rsc_order"):
         score = one.get("score")
         if score and not _SCORE.fullmatch(score):
-            yield at(cib.at(one), text=f"{one.get('id')}: the score {score} is no number: it counts as 0")
+            yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: the score {score} is no number: it counts as 0")
 
 
-@cib_rule("agents-folder-misspelt", "the agent's metadata; what moves is on the disk that moves", BY_LOSS)
+@cib_rule("agents-folder-misspelt", "the agent's metadata; what moves is on the disk that moves", SHOWN_BY_POWER_LOSS)
 def agents_folders(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A path that an agent is told, a letter away from the folder that is mounted beside it."""
     cib = config.cib
-    told = {place for one in FINDINGS["not-on-its-disk"](config, budget) for place in one.places}
+    told = {place for one in RULES["not-on-its-disk"](config, budget) for place in one.locations}
     mounts = {folder: one for one in cib.resources if len(folder := mounted_on(one)) > 3}
     for mount, brings in mounts.items():
         place = brings.parameters["pool" if brings.type == "ZFS" else "directory"][1]
@@ -79,8 +79,8 @@ def agents_folders(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
         places = [its for _, _, its in wrong]
         if wrong and not told & {place, *places}:
             # where several say the same, the mount is wrong
-            yield at(*((place, *places) if len(wrong) > 1 else (*places, place)),
-                     text=f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} is told {wrong[0][1]}, and "
+            yield diagnostic_at(*((place, *places) if len(wrong) > 1 else (*places, place)),
+                     message=f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} is told {wrong[0][1]}, and "
                           f"{brings.id} is mounted on {mount}: there is nothing")
 
 
@@ -92,7 +92,7 @@ def _is_meant_for(path: str, mount: str, mounts: Collection[str]) -> bool:
             and not any(is_under(path, other) for other in mounts))
 
 
-@rule("folder-misspelt", "the daemon's own file; what moves is on the disk that moves", BY_LOSS)
+@rule("folder-misspelt", "the daemon's own file; what moves is on the disk that moves", SHOWN_BY_POWER_LOSS)
 def folders(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A path that is on the disk which moves, but for one letter."""
     there = {one for one in mounted_folders(config) if one.count("/") > 1}
@@ -102,6 +102,6 @@ def folders(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for path in re.findall(r"(?<![\w/.:-])/[\w./-]*[\w/-]", line.partition("#")[0]):
             for mount in sorted(there):
                 if not mount.startswith("/var") and _is_meant_for(path, mount, there):
-                    yield at(source.at(number), text=f"{path} is on each node's own disk, and what moves is "
+                    yield diagnostic_at(source.at(number), message=f"{path} is on each node's own disk, and what moves is "
                                                      f"on {mount}: the other node has something else there, "
                                                      "or nothing")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
@@ -24,7 +24,7 @@ def _plain(device: str) -> str:
     return f"/dev/{group}/{volume}" if group else device
 
 
-@rule("made-otherwise", "mount(8): -t; mkfs(8)", BY_LOSS)
+@rule("made-otherwise", "mount(8): -t; mkfs(8)", SHOWN_BY_POWER_LOSS)
 def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is mounted as another than it was made."""
     made = {_plain(match[3]): (match[1] or match[2], source.at(number))
@@ -33,7 +33,7 @@ def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         kind, there = made.get(_plain(device), ("", ""))
         # ext4 reads its forerunners
         if kind and fstype not in ("", "auto", kind) and not (fstype == "ext4" and kind in ("ext2", "ext3")):
-            yield at(place, there, text=f"{device} was made as {kind}, and is mounted as {fstype}: it can't be mounted")
+            yield diagnostic_at(place, there, message=f"{device} was made as {kind}, and is mounted as {fstype}: it can't be mounted")
 
 
 def _old_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str]], list[str]]]:
@@ -51,18 +51,18 @@ def _old_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str]],
                 told.tag for _, told in parts]
 
 
-@rule("mounted-read-only", "mount(8): ro", BY_LOSS)
+@rule("mounted-read-only", "mount(8): ro", SHOWN_BY_POWER_LOSS)
 def read_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that nobody may write to, with the data of who writes."""
     for disks, names in _old_services(config):
         writes = [name for name in names if _WRITES.fullmatch(name)]
         if len(disks) == 1 and writes and "ro" in disks[0][0].split(","):
-            yield at(disks[0][1], text=f"the disk is read-only, and {writes[0]} writes there: it does not start")
+            yield diagnostic_at(disks[0][1], message=f"the disk is read-only, and {writes[0]} writes there: it does not start")
     for one in config.cib.resources if config.cib else ():
         if one.type != "Filesystem" or "ro" not in re.split(r"[\s,]+", one.value("options")):
             continue
         writes = [other.id for other, _, folder, _ in data(config) if is_under(folder, one.value("directory"))
                   and (other.type != "exportfs" or "rw" in re.split(r"[\s,]+", other.value("options")))]
         if writes:
-            yield at(one.parameters["options"][1], text=f"{one.id} is mounted read-only, and {writes[0]} writes there: "
+            yield diagnostic_at(one.parameters["options"][1], message=f"{one.id} is mounted read-only, and {writes[0]} writes there: "
                                                         "it does not start, or nobody can write")

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive, parse_blocks
@@ -36,12 +36,12 @@ def queueing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Writes wait for a disk that is gone, and so does the failover."""
     for source, number, line in lines(one for one in config.own if _BEGINS.search(one.source.text)):
         if re.match(r"\s*(no_path_retry\s+\"?queue|features\s+\"1 queue_if_no_path)", line):
-            yield at(source.at(number), remark=True,
-                     text=f"{' '.join(line.split())}: when all paths are lost, writes wait for ever: no monitor "
+            yield diagnostic_at(source.at(number), is_note=True,
+                     message=f"{' '.join(line.split())}: when all paths are lost, writes wait for ever: no monitor "
                           "fails in time, and nothing can be unmounted")
 
 
-@rule("disk-of-two-names", "multipath.conf(5): multipaths, wwid, alias", BY_LOSS)
+@rule("disk-of-two-names", "multipath.conf(5): multipaths, wwid, alias", SHOWN_BY_POWER_LOSS)
 def two_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One disk that is said to be two, or two that are called the same, so that one of the two is not there."""
     for file in _files(config):
@@ -50,7 +50,7 @@ def two_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for told in (told for one in _disks(file) for told in one.all(word)):
                 first = seen.setdefault((word, told.value), file.at(told))
                 if first != file.at(told):
-                    yield at(file.at(told), first, text=f"{what} {told.value}: only one of the two is there")
+                    yield diagnostic_at(file.at(told), first, message=f"{what} {told.value}: only one of the two is there")
 
 
 @rule("disk-left-out", "multipath.conf(5): blacklist, blacklist_exceptions", _STORAGE)
@@ -66,11 +66,11 @@ def left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     one for one in named.values() if told.name == "devnode" and all(
                         re.search(told.value, disk) for disk in ("sdb", "sdk", "sdt"))]
                 if out and not any(one.name == told.name for one in let):
-                    yield at(file.at(told), *map(file.at, out), text=f"{told.name} {told.value} is on the blacklist: "
+                    yield diagnostic_at(file.at(told), *map(file.at, out), message=f"{told.name} {told.value} is on the blacklist: "
                              "multipath leaves the disk alone that it has a name for: it has one path, if it is there")
 
 
-@cib_rule("alias-unknown", "multipath.conf(5): alias, user_friendly_names", BY_LOSS)
+@cib_rule("alias-unknown", "multipath.conf(5): alias, user_friendly_names", SHOWN_BY_POWER_LOSS)
 def alias(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk by a name that multipath does not give."""
     files = list(_files(config))
@@ -87,14 +87,14 @@ def alias(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             is_usual = re.fullmatch(r"mpath[a-z]+\d*", match[1])
             near = nearly(match[1], unused) or (unused[0] if len(unused) == 1 and "-" not in match[1] else "")
             if near and not is_usual:
-                yield at(place, names[near], text=f"{one.id}: {word} is {value}, and multipath.conf calls the disk "
+                yield diagnostic_at(place, names[near], message=f"{one.id}: {word} is {value}, and multipath.conf calls the disk "
                                                   f"{near}: it is not there")
             elif is_usual and friendly and friendly[-1].value in ("no", "0"):
-                yield at(place, friendly[-1].place, text=f"{one.id}: {word} is {value}, and user_friendly_names is "
+                yield diagnostic_at(place, friendly[-1].place, message=f"{one.id}: {word} is {value}, and user_friendly_names is "
                                                          "off: multipath calls no disk so")
 
 
-@rule("alias-on-some-only", "multipath.conf(5): alias, the same on all nodes", BY_LOSS)
+@rule("alias-on-some-only", "multipath.conf(5): alias, the same on all nodes", SHOWN_BY_POWER_LOSS)
 def on_some(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that has the name by which it is mounted on one node, and another one elsewhere."""
     files = [one for one in _files(config) if one.node]
@@ -104,6 +104,6 @@ def on_some(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         has = [name in told for told in names]
         if name != device and any(has) and not all(has):
             lacks = [(one, told) for one, told in zip(files, names, strict=True) if name not in told]
-            yield at(*(one.at(next(iter(told.values()), None) or one.root) for one, told in lacks), place,
-                     text=f"{' and '.join(one.node for one, _ in lacks)}: no disk is called {name} there, and it is "
+            yield diagnostic_at(*(one.at(next(iter(told.values()), None) or one.root) for one, told in lacks), place,
+                     message=f"{' and '.join(one.node for one, _ in lacks)}: no disk is called {name} there, and it is "
                           "mounted by that name")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import ADDRESSES, CLUSTER_FILESYSTEMS, STORAGE
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.volumes import volume_of
@@ -103,7 +103,7 @@ def reaches(cib: Cib, tag: str, one: str, other: str) -> bool:
     return other in seen
 
 
-@cib_rule("group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", BY_TAKEOVER)
+@cib_rule("group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_TAKEOVER)
 def out_of_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is on a disk stands before it in their group."""
     cib = config.cib
@@ -129,20 +129,20 @@ def out_of_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for other, (later, *those) in hasty.items():
         how = "is mounted" if those[0].type == "Filesystem" else "starts"
         # the group's own line says the order, where it has one
-        yield at(*(one.place for one in those), later.place, *(cib.at(outer) for outer in later.above[:1]),
-                 text=f"{' and '.join(one.id for one in those)} {how} before {other}, which it needs")
+        yield diagnostic_at(*(one.place for one in those), later.place, *(cib.at(outer) for outer in later.above[:1]),
+                 message=f"{' and '.join(one.id for one in those)} {how} before {other}, which it needs")
     for outer in (one for one in cib.root.walk() if one.tag == "group"):
         members = cib.units.get(outer.get("id"), [])
         mounts = [index for index, part in enumerate(members) if part.type in ("Filesystem", "ZFS")]
         services = [index for index, part in enumerate(members) if part.type not in (*STORAGE, *NO_SERVICE)]
         if mounts and services and services[-1] < mounts[0] and not early & {members[index].id for index in services}:
-            yield at(*(members[index].place for index in services), members[mounts[0]].place,
-                     text=f"{' and '.join(members[index].id for index in services)} before {members[mounts[0]].id} is "
+            yield diagnostic_at(*(members[index].place for index in services), members[mounts[0]].place,
+                     message=f"{' and '.join(members[index].id for index in services)} before {members[mounts[0]].id} is "
                           "mounted, and nothing starts after it")
 
 
 @cib_rule("address-before-exports", "Red Hat, Configuring an active/passive NFS server: the address starts after the "
-          "exports", BY_TAKEOVER)
+          "exports", SHOWN_BY_TAKEOVER)
 def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Clients that ask at the address, and are told that there is no such file system."""
     for name, members in config.cib.units.items():
@@ -150,8 +150,8 @@ def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         early = [one for one in members[:exports[0] if exports else 0] if one.type in ADDRESSES]
         # until portblock lets them, nobody asks
         if early and name == members[0].unit and not any(one.type == "portblock" for one in members):
-            yield at(*(one.place for one in early), members[exports[0]].place,
-                     text=f"{' and '.join(one.id for one in early)} before {members[exports[0]].id}: in a failover "
+            yield diagnostic_at(*(one.place for one in early), members[exports[0]].place,
+                     message=f"{' and '.join(one.id for one in early)} before {members[exports[0]].id}: in a failover "
                           "clients ask before anything is exported, and get a stale file handle")
 
 
@@ -169,18 +169,18 @@ def torn_groups(cib: Cib) -> dict[str, str]:
     return found
 
 
-@cib_rule("group-torn", "Pacemaker Explained, groups; pcs(8), resource create --group", BY_TAKEOVER)
+@cib_rule("group-torn", "Pacemaker Explained, groups; pcs(8), resource create --group", SHOWN_BY_TAKEOVER)
 def torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource in a group that is called nearly as the others' is: it is bound to nothing."""
     cib = config.cib
     for name, like in torn_groups(cib).items():
         mine = cib.units[name]
-        yield at(*(part.place for part in mine), text=f"{', '.join(part.id for part in mine)} is in the group {name}, "
+        yield diagnostic_at(*(part.place for part in mine), message=f"{', '.join(part.id for part in mine)} is in the group {name}, "
                                                       f"and the others are in {like}: it may be on another node than "
                                                       "they are")
 
 
-@cib_rule("disk-not-bound", _TOLD, BY_TAKEOVER)
+@cib_rule("disk-not-bound", _TOLD, SHOWN_BY_TAKEOVER)
 def not_bound(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Neither together nor one after the other: what only one of them says has rules of its own."""
     cib, seen = config.cib, set()
@@ -193,18 +193,18 @@ def not_bound(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if reaches(cib, "rsc_order", other.unit, one.unit) and not reaches(cib, "rsc_order", one.unit, other.unit):
             place = next((cib.at(told) for told in cib.constraints("rsc_order")
                           if (other.unit, one.unit) in cib.ties(told)), one.place)
-            yield at(place, text=f"{other.id} waits for {one.id}, which needs it: the order is the wrong way round, "
+            yield diagnostic_at(place, message=f"{other.id} waits for {one.id}, which needs it: the order is the wrong way round, "
                                  "and it starts without that, if at all")
         elif not any(reaches(cib, tag, one.unit, other.unit) for tag in ("rsc_order", "rsc_colocation")):
             alone.setdefault(other.id, [other]).append(one)
     for other, *those in alone.values():
         # where several need it, it is the one that was forgotten
-        yield at(*(one.place for one in ((other, *those) if len(those) > 1 else (*those, other))),
-                 text=f"{' and '.join(one.id for one in those)} needs {other.id}, and no constraint says so: it may be "
+        yield diagnostic_at(*(one.place for one in ((other, *those) if len(those) > 1 else (*those, other))),
+                 message=f"{' and '.join(one.id for one in those)} needs {other.id}, and no constraint says so: it may be "
                       "on another node, and start before it")
 
 
-@cib_rule("colocation-not-mandatory", "Pacemaker Explained, colocation: only INFINITY is mandatory", BY_TAKEOVER)
+@cib_rule("colocation-not-mandatory", "Pacemaker Explained, colocation: only INFINITY is mandatory", SHOWN_BY_TAKEOVER)
 def advisory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A wish, where the disk is needed."""
     cib = config.cib
@@ -216,7 +216,7 @@ def advisory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         score = points(told.get("score", "INFINITY"))
         for pair in cib.ties(told):
             if 0 < score < INFINITY and (pair in wanted or pair[1] in mirrors) and pair not in firm:
-                yield at(cib.at(told), text=f"{pair[0]} is on {pair[1]}, and its colocation has the score {score}: "
+                yield diagnostic_at(cib.at(told), message=f"{pair[0]} is on {pair[1]}, and its colocation has the score {score}: "
                                             "where other scores are higher, it is put on a node without its disk")
                 continue
             members = cib.units.get(pair[0], ())
@@ -224,6 +224,6 @@ def advisory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if 0 < score < INFINITY and score <= stays and pair not in firm and pair[0] not in cib.clones and any(
                     one.type in ADDRESSES for one in members) and told.get("with-rsc-role").lower() in (
                         "master", "promoted"):
-                yield at(cib.at(told), text=f"{pair[0]} is to be where {pair[1]} is promoted, with a score of {score}, "
+                yield diagnostic_at(cib.at(told), message=f"{pair[0]} is to be where {pair[1]} is promoted, with a score of {score}, "
                                             f"and stays where it is with {min(stays, INFINITY)}: after a promotion "
                                             "elsewhere the address is with a replica")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
@@ -86,16 +86,16 @@ _LINES = (
 )
 
 
-@rule("node-file-wrong", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", BY_LOSS)
+@rule("node-file-wrong", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", SHOWN_BY_POWER_LOSS)
 def wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting of the nodes by which fencing, or the storage, does not do what the cluster waits for."""
     for source, number, line in lines(config.files):
         for pattern, is_so, why in _LINES:
             if re.match(rf"\s*{pattern}", line) and is_so(config):
-                yield at(source.at(number), text=f"{' '.join(line.partition('#')[0].split())}: {why}")
+                yield diagnostic_at(source.at(number), message=f"{' '.join(line.partition('#')[0].split())}: {why}")
 
 
-@rule("nfs-waits", "nfs.conf(5), nfsd: grace-time, host", BY_LOSS)
+@rule("nfs-waits", "nfs.conf(5), nfsd: grace-time, host", SHOWN_BY_POWER_LOSS)
 def nfs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server that lets nobody write for longer than the service may be away, or that clients don't reach."""
     moved = floating_anywhere(config)
@@ -103,7 +103,7 @@ def nfs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = read_ini(file).told
         value, place = told.get(("nfsd", "grace-time"), ("", ""))
         if (seconds(value) or 0.0) > _GRACE:
-            yield at(place, text=f"grace-time is {value} s: for as long after a failover no client may open or lock a "
+            yield diagnostic_at(place, message=f"grace-time is {value} s: for as long after a failover no client may open or lock a "
                                  f"file; {_GRACE:g} s are usual")
         off = {word.removeprefix("vers"): its for (section, word), (value, its) in told.items()
                if section == "nfsd" and re.match(r"vers[\d.]+$", word)
@@ -113,9 +113,9 @@ def nfs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             is_ours = match and any(re.search(rf"(?<![\d.]){re.escape(one)}:", line) for one in moved)
             version = next((its for its in (match[1], match[1].partition(".")[0]) if its in off), "") if is_ours else ""
             if version:
-                yield at(off[version], source.at(number), text=f"vers{version} is off, and clients mount by version "
+                yield diagnostic_at(off[version], source.at(number), message=f"vers{version} is off, and clients mount by version "
                                                                f"{match[1]}: they are refused")
         value, place = told.get(("nfsd", "host"), ("", ""))
         if value and moved and value not in moved and re.match(r"127\.|localhost|[\d.]+$", value):
-            yield at(place, text=f"the server listens on {value}, and not where its address is "
+            yield diagnostic_at(place, message=f"the server listens on {value}, and not where its address is "
                                  f"({', '.join(sorted(moved))}): no client reaches it after a failover")

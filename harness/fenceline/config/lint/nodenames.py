@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import own_addresses
@@ -33,7 +33,7 @@ def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             match = pattern.match(line)
             first = seen.setdefault((index, match[1]), source.at(number)) if match else ""
             if first and first.rpartition(":")[0] != source.name:
-                yield at(source.at(number), first, text=f"{' '.join(line.split())} on two nodes: {why}")
+                yield diagnostic_at(source.at(number), first, message=f"{' '.join(line.split())} on two nodes: {why}")
 
 
 @rule("name-of-another-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike",
@@ -54,8 +54,8 @@ def misled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             known |= dict.fromkeys(mine, address)
             other, place = there.setdefault(address, (mine[0], source.at(number)))
             if address.startswith("127.") or address == "::1":
-                yield at(source.at(number), text=f"{mine[0]} is {address}: by that name the node speaks to itself, and "
+                yield diagnostic_at(source.at(number), message=f"{mine[0]} is {address}: by that name the node speaks to itself, and "
                                                  "never sees the others")
             elif other != mine[0]:
-                yield at(source.at(number), place, text=f"{mine[0]} and {other} are both {address}: one of them is "
+                yield diagnostic_at(source.at(number), place, message=f"{mine[0]} and {other} are both {address}: one of them is "
                                                         "never reached by its name")

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.cibvalues import seconds
@@ -34,7 +34,7 @@ def _are_exchanged(told: dict[str, Directive]) -> bool:
                 and _PASSIVE.sub("", first) == _ACTIVE.sub("", its))
 
 
-@rule("roles-exchanged", "keepalived.conf(5): notify_master, notify_backup", BY_LOSS)
+@rule("roles-exchanged", "keepalived.conf(5): notify_master, notify_backup", SHOWN_BY_POWER_LOSS)
 def exchanged(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who takes the addresses is told to be the standby, or the other way round."""
     for one in config.keepalived:
@@ -43,8 +43,8 @@ def exchanged(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             wrong = [command for word, command in told.items()
                      if _are_exchanged(told) or _role(command) not in ("", word.removeprefix("notify_"))]
             if wrong:
-                yield at(*map(one.at, wrong),
-                         text=f"{block.value}: {' and '.join(' '.join(its.words) for its in wrong)}: that is the other "
+                yield diagnostic_at(*map(one.at, wrong),
+                         message=f"{block.value}: {' and '.join(' '.join(its.words) for its in wrong)}: that is the other "
                               "role's: who has the addresses does not serve, and who has not does")
 
 
@@ -57,7 +57,7 @@ def _lasts(text: str) -> float:
     return sum(found)
 
 
-@rule("check-never-ends", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", BY_LOSS)
+@rule("check-never-ends", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", SHOWN_BY_POWER_LOSS)
 def never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check that has less time than it takes when all is well."""
     for one in config.keepalived:
@@ -71,8 +71,8 @@ def never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             script = script_of(config, told.value)
             wait = _lasts(script.source.text if script else told.value)
             if wait >= most:
-                yield at(one.at(limit), one.at(told),
-                         text=f"{word} {limit.value}, and the check takes {wait:g} s when all is well: it is killed "
+                yield diagnostic_at(one.at(limit), one.at(told),
+                         message=f"{word} {limit.value}, and the check takes {wait:g} s when all is well: it is killed "
                               "before it ends, and always fails")
 
 
@@ -81,7 +81,7 @@ def _tracked(block: Directive, *words: str) -> set[str]:
     return {inner.name for inner in block.inside(*words)}
 
 
-@rule("nothing-tracked", "keepalived.conf(5): track_script, track_process", BY_KILL)
+@rule("nothing-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)
 def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Addresses that stay where nothing answers, beside others that move; checks that no instance asks for."""
     every = [one for told in instances(config).values() for one in told]
@@ -96,10 +96,10 @@ def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             and _tracked(other.block, "track_process") > _tracked(one.block, "track_process"))]
         if one.synced is None and looks and all(other.synced is None for other in looks):
             what = " ".join(sorted(_tracked(looks[0].block, *_TRACKS) - _tracked(one.block, *_TRACKS)))
-            yield at(one.file.at(one.block), one.at(*_TRACKS),
-                     text=f"{one.block.words[1]} does not track {what}, and {looks[0].block.words[1]} does: when the "
+            yield diagnostic_at(one.file.at(one.block), one.at(*_TRACKS),
+                     message=f"{one.block.words[1]} does not track {what}, and {looks[0].block.words[1]} does: when the "
                           "service dies, its addresses stay where nothing answers")
     for one in config.keepalived if not tracked else ():
         for block in one.root.all("vrrp_script", "vrrp_track_process"):
-            yield at(one.at(block), text=f"{' '.join(block.words)} is tracked by no instance: when it fails, the "
+            yield diagnostic_at(one.at(block), message=f"{' '.join(block.words)} is tracked by no instance: when it fails, the "
                                          "addresses stay")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DARK, BY_LINK, BY_LOSS, BY_NOTHING, BY_SPLIT, FINDINGS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_COLD_START, SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import Settings
 from fenceline.config.convert.cibvalues import seconds
@@ -28,7 +28,7 @@ def _time(settings: Settings, word: str) -> tuple[float, str] | None:
     return (value, settings.at(told[-1][0])) if value is not None else None
 
 
-@rule("haresources-differ", "heartbeat's documentation: haresources is the same on all nodes", BY_NOTHING)
+@rule("haresources-differ", "heartbeat's documentation: haresources is the same on all nodes", SHOWN_BY_NOTHING)
 def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node would start what the other does not know."""
     for files, word in ((config.haresources, "haresources"), (config.ha_cf, "ha.cf"),
@@ -46,7 +46,7 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                                                                                for word in words})
                 # keys are nobody's business
                 what = "" if word == "authkeys" else f": {', '.join(missing)}" if missing else " in their order"
-                yield at(two, one, text=f"{other.source.name} and {first.source.name} differ{what}: after a takeover "
+                yield diagnostic_at(two, one, message=f"{other.source.name} and {first.source.name} differ{what}: after a takeover "
                                         "the nodes do not run the same")
 
 
@@ -97,18 +97,18 @@ def deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         # the same lines of each node's file
         times = {word: [told[1] for one in config.ha_cf if (told := _time(one, word))]
                  for word in ("deadtime", "warntime", "keepalive")}
-        yield at(*places, *(place for same in times.values() if not set(places).isdisjoint(same) for place in same),
-                 text=text)
+        yield diagnostic_at(*places, *(place for same in times.values() if not set(places).isdisjoint(same) for place in same),
+                 message=text)
 
 
-@rule("deadping", "heartbeat's source, config.c: deadping is more than two keepalives", BY_LOSS)
+@rule("deadping", "heartbeat's source, config.c: deadping is more than two keepalives", SHOWN_BY_POWER_LOSS)
 def deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """With so little time for a ping node heartbeat refuses its file."""
     told = [(ping, beat) for one in config.ha_cf if (ping := _time(one, "deadping")) and (
         beat := _time(one, "keepalive")) and ping[0] <= 2 * beat[0]]
     if told:
-        yield at(*(place for pair in told for _, place in pair),
-                 text=f"deadping {told[0][0][0]:g} s is not more than two beats of {told[0][1][0]:g} s: heartbeat does "
+        yield diagnostic_at(*(place for pair in told for _, place in pair),
+                 message=f"deadping {told[0][0][0]:g} s is not more than two beats of {told[0][1][0]:g} s: heartbeat does "
                       "not start")
 
 
@@ -117,27 +117,27 @@ def deadtime_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     """A node that is busy for a moment is taken for dead."""
     told = [dead for one in config.ha_cf if (dead := _time(one, "deadtime")) and dead[0] < 1]
     if told:
-        yield at(*(place for _, place in told), text=f"deadtime {told[0][0]:g} s: a node that is busy for as long is "
+        yield diagnostic_at(*(place for _, place in told), message=f"deadtime {told[0][0]:g} s: a node that is busy for as long is "
                                                      "taken for dead, and both run the services")
 
 
-@rule("initdead", "ha.cf(5): initdead is at least twice deadtime", BY_DARK)
+@rule("initdead", "ha.cf(5): initdead is at least twice deadtime", SHOWN_BY_COLD_START)
 def initdead(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """At a start the peer has less time than later."""
     told = [(first, dead) for one in config.ha_cf if (first := _time(one, "initdead"))
             and (dead := _time(one, "deadtime")) and first[0] < 2 * dead[0]]
     if told and told[0][0][0] >= told[0][1][0]:
         first, dead = told[0]
-        yield at(first[1], dead[1], remark=True, text=f"initdead {first[0]:g} s is less than twice deadtime "
+        yield diagnostic_at(first[1], dead[1], is_note=True, message=f"initdead {first[0]:g} s is less than twice deadtime "
                  f"{dead[0]:g} s: networks and the other node take their time when all start")
     elif told:
         first, dead = told[0]
-        yield at(*(place for pair in told for _, place in pair),
-                 text=f"initdead {first[0]:g} s is shorter than deadtime {dead[0]:g} s: at a start the peer is taken "
+        yield diagnostic_at(*(place for pair in told for _, place in pair),
+                 message=f"initdead {first[0]:g} s is shorter than deadtime {dead[0]:g} s: at a start the peer is taken "
                       "for dead before it had its time")
 
 
-@rule("heartbeat-not-fenced", "ha.cf(5): stonith, stonith_host", BY_SPLIT)
+@rule("heartbeat-not-fenced", "ha.cf(5): stonith, stonith_host", SHOWN_BY_PARTITION)
 def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that can't make each other safe."""
     shared = [words for one in config.haresources for _, words in one.lines
@@ -146,7 +146,7 @@ def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if not one.all("stonith") and not one.all("stonith_host"):
             mirrored = any(word.startswith("drbddisk::") for words in shared for word in words)
             what = ", and write each into its own half" if mirrored else ", and mount the same disk" if shared else ""
-            yield at(one.source.at(1), text=f"no stonith: in a split both nodes run the services{what}")
+            yield diagnostic_at(one.source.at(1), message=f"no stonith: in a split both nodes run the services{what}")
     lines = [one.at(line) for one in config.ha_cf for line, _ in one.all("stonith_host")]
     shot = {name: _fenced_by(config, name) for name in config.members}
     # a name that one file has alone is told
@@ -155,8 +155,8 @@ def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     left = [name for name in shot if lines and name in known - misspelt(config).keys() and not any(
         told is None or name.split(".")[0] in told for other, told in shot.items() if other != name)]
     # who is no node fences nobody, and is told
-    if left and next(FINDINGS["node-misspelt"](config, _budget), None) is None:
-        yield at(*lines, text=f"nobody else fences {' and '.join(sorted(left))}: when it is lost, its services are "
+    if left and next(RULES["node-misspelt"](config, _budget), None) is None:
+        yield diagnostic_at(*lines, message=f"nobody else fences {' and '.join(sorted(left))}: when it is lost, its services are "
                               "started while they may run there")
 
 
@@ -175,12 +175,12 @@ def _fenced_by(config: SourceConfig, name: str) -> set[str] | None:
     return found if is_sure or found & {one.split(".")[0] for one in config.members} else None
 
 
-@rule("heartbeat-deaf", "ha.cf(5): ucast names the other node's address", BY_LINK)
+@rule("heartbeat-deaf", "ha.cf(5): ucast names the other node's address", SHOWN_BY_LINK_LOSS)
 def deaf(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heartbeats that are sent to one node by both."""
     for one in config.ha_cf:
         if not any(one.all(word) for word in ("ucast", "bcast", "mcast", "udp", "serial", "ucast6", "mcast6")):
-            yield at(one.at(one.lines[0][0]), text="no ucast, bcast or mcast: nothing carries heartbeats, and "
+            yield diagnostic_at(one.at(one.lines[0][0]), message="no ucast, bcast or mcast: nothing carries heartbeats, and "
                                                    "heartbeat does not start")
     told: dict[str, list[tuple[str, set[str]]]] = {}
     for one in config.ha_cf if len(config.ha_cf) == len(config.members) > 1 else ():
@@ -191,19 +191,19 @@ def deaf(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 {words[1] for _, words in lines if words[0] == device}))
     for device, ends in told.items():
         if len(ends) == len(config.ha_cf) and all(one == ends[0][1] and len(one) == 1 for _, one in ends):
-            yield at(*(place for place, _ in ends),
-                     text=f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the "
+            yield diagnostic_at(*(place for place, _ in ends),
+                     message=f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the "
                           "other hears nothing on this link")
 
 
-@rule("heartbeat-other-group", "ha.cf(5), mcast: group and port are the same on all nodes", BY_LINK)
+@rule("heartbeat-other-group", "ha.cf(5), mcast: group and port are the same on all nodes", SHOWN_BY_LINK_LOSS)
 def other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heartbeats that are sent to a group in which the other node is not."""
     told = [(one.at(line), words[1:3]) for one in config.ha_cf for line, words in one.all("mcast")]
     alone = [(place, group) for place, group in told if sum(other == group for _, other in told) == 1]
     if len(config.ha_cf) > 1 and len(alone) == 2:
-        yield at(*(place for place, _ in reversed(alone)),
-                 text=f"mcast {' '.join(alone[1][1])} here and {' '.join(alone[0][1])} there: the nodes do not hear "
+        yield diagnostic_at(*(place for place, _ in reversed(alone)),
+                 message=f"mcast {' '.join(alone[1][1])} here and {' '.join(alone[0][1])} there: the nodes do not hear "
                       "each other on this link")
 
 
@@ -214,21 +214,21 @@ def toys(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for word, place in (("stonith_host", 1), ("stonith", 0)):
             for line, words in one.all(word):
                 if words[place:place + 1] and words[place] in TOYS:
-                    yield at(one.at(line), text=f"{word}: {words[place]} makes no node safe: it is for trying out")
+                    yield diagnostic_at(one.at(line), message=f"{word}: {words[place]} makes no node safe: it is for trying out")
 
 
-@rule("heartbeat-auth", "authkeys(5): crc is no authentication", BY_LINK)
+@rule("heartbeat-auth", "authkeys(5): crc is no authentication", SHOWN_BY_LINK_LOSS)
 def authentication(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Anybody may speak for a node."""
     for one in config.authkeys:
         for line, words in one.lines:
             if len(words) == 2 and words[1] in ("md5", "sha1") and words[0].isdigit():
-                yield at(one.at(line), text=f"{words[1]} without a key: heartbeat does not start")
+                yield diagnostic_at(one.at(line), message=f"{words[1]} without a key: heartbeat does not start")
             if len(words) > 1 and words[1] == "crc":
-                yield at(one.at(line), text="crc: whoever is on the network may speak for a node", remark=True)
+                yield diagnostic_at(one.at(line), message="crc: whoever is on the network may speak for a node", is_note=True)
 
 
-@rule("cman-not-fenced", "Red Hat, Cluster Administration (RHEL 6), Fencing: a fence method for each node", BY_SPLIT)
+@rule("cman-not-fenced", "Red Hat, Cluster Administration (RHEL 6), Fencing: a fence method for each node", SHOWN_BY_PARTITION)
 def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node of cman's that nobody can fence: fenced waits for ever, or an administrator lies to it."""
     if config.cluster_conf is None:
@@ -241,12 +241,12 @@ def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     if missing:
         named = {device.get("name") for one in missing for device in one.walk() if device.tag == "device"}
         manual = [one for one in root.walk() if one.get("agent") == "fence_manual" and one.get("name") in named]
-        yield at(*(source.at(one.line) for one in (*missing, *manual)),
-                 text=f"{' and '.join(one.get('name') for one in missing)}: "
+        yield diagnostic_at(*(source.at(one.line) for one in (*missing, *manual)),
+                 message=f"{' and '.join(one.get('name') for one in missing)}: "
                  "no device fences it: when it is lost, its services are taken over by nobody")
 
 
-@rule("cman-no-delay", "Red Hat, Cluster Administration (RHEL 6), two-node clusters: delay of a fence device", BY_SPLIT)
+@rule("cman-no-delay", "Red Hat, Cluster Administration (RHEL 6), two-node clusters: delay of a fence device", SHOWN_BY_PARTITION)
 def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes of cman, and nobody who waits: they shoot each other."""
     if config.cluster_conf is None:
@@ -262,15 +262,15 @@ def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         first = [next((one for one in node.walk() if one.tag == "device" and one in devices), None) for node in members]
         waits = [seconds(one.get("delay") or shared.get(one.get("name"), "")) or 0 for one in first if one is not None]
         if not any((seconds(one.get("delay")) or 0) > 0 for one in root.walk()):
-            yield at(*(source.at(one.line) for one in devices if one.tag == "device"),
-                     text="neither node's device has a delay: when the two lose each other, both are shot")
+            yield diagnostic_at(*(source.at(one.line) for one in devices if one.tag == "device"),
+                     message="neither node's device has a delay: when the two lose each other, both are shot")
         elif len(waits) == 2 and waits[0] == waits[1] > 0:
-            yield at(*(source.at(one.line) for one in first if one is not None),
-                     text=f"both nodes' devices wait {waits[0]:g} s: when the two lose each other, both are shot")
+            yield diagnostic_at(*(source.at(one.line) for one in first if one is not None),
+                     message=f"both nodes' devices wait {waits[0]:g} s: when the two lose each other, both are shot")
 
 
 @rule("cman-supplies-apart", "Red Hat, Cluster Administration (RHEL 6), dual power supplies: all outlets off, then all "
-      "on", BY_NOTHING)
+      "on", SHOWN_BY_NOTHING)
 def cman_supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Outlets of one node that are switched in turn: it is never off, and fenced believes that it was."""
     source, root = config.cluster_conf or (None, None)
@@ -285,8 +285,8 @@ def cman_supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         count = is_on.count("off")
         all_off = count >= len({name for name, _ in outlets}) and is_on[:count] == ["off"] * count
         if len(outlets) > 1 and not all_off:
-            yield at(*(source.at(one.line) for one in devices),
-                     text=f"the outlets {', '.join(' '.join(one) for one in outlets)} of a node are switched in turn: "
+            yield diagnostic_at(*(source.at(one.line) for one in devices),
+                     message=f"the outlets {', '.join(' '.join(one) for one in outlets)} of a node are switched in turn: "
                           "the other supply goes on, and the node that is taken for dead runs")
 
 
@@ -295,17 +295,17 @@ def _switches(device: Element, unit: Element) -> str:
     return next(filter(None, told), "reboot").lower()
 
 
-@rule("cman-clean-start", "fenced(8): clean_start is for who is certain that all nodes are down", BY_SPLIT)
+@rule("cman-clean-start", "fenced(8): clean_start is for who is certain that all nodes are down", SHOWN_BY_PARTITION)
 def cman_clean_start(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes that were never seen are taken for dead."""
     source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root else ():
         if one.tag == "fence_daemon" and one.get("clean_start") == "1":
-            yield at(source.at(one.line), text="clean_start is on: at a start a node that nobody has seen is not "
+            yield diagnostic_at(source.at(one.line), message="clean_start is on: at a start a node that nobody has seen is not "
                                                "fenced, and its services are started while they may run there")
 
 
-@rule("cman-unknown-domain", "Red Hat, Cluster Administration (RHEL 6), failover domains", BY_NOTHING)
+@rule("cman-unknown-domain", "Red Hat, Cluster Administration (RHEL 6), failover domains", SHOWN_BY_NOTHING)
 def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service whose failover domain is called otherwise."""
     if config.cluster_conf is None:
@@ -314,18 +314,18 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
     domains = {one.get("name"): one for one in root.walk() if one.tag == "failoverdomain"}
     for one in root.walk():
         if one.tag in ("service", "vm") and one.get("domain") and one.get("domain") not in domains:
-            yield at(source.at(one.line), text=f"{one.get('name')}: there is no failover domain {one.get('domain')} "
+            yield diagnostic_at(source.at(one.line), message=f"{one.get('name')}: there is no failover domain {one.get('domain')} "
                                                f"(but {', '.join(domains) or 'none'}): it prefers no node, and may run "
                                                "on any")
     known = {one.get("name") for one in root.walk() if one.tag == "clusternode"}
     for one in domains.values() if known else ():
         for node in one.all("failoverdomainnode") if one.get("restricted") != "1" else ():  # of the others another rule
             if node.get("name") not in known:
-                yield at(source.at(node.line), text=f"{one.get('name')}: there is no node {node.get('name')} (but "
+                yield diagnostic_at(source.at(node.line), message=f"{one.get('name')}: there is no node {node.get('name')} (but "
                                                     f"{', '.join(sorted(known))}): nothing prefers it")
 
 
-@rule("cman-one-node", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", BY_LOSS)
+@rule("cman-one-node", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", SHOWN_BY_POWER_LOSS)
 def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that only one node may run. Each node with one of its own kind is meant so."""
     source, root = config.cluster_conf or (None, None)
@@ -342,7 +342,7 @@ def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                        for node in domain.all("failoverdomainnode") if node.get("name") not in config.members]
             domain = [block for block in root.walk() if block.tag == "failoverdomain" and block.get("name") == one.get(
                 "domain")]
-            yield at(*(source.at(node.line) for node in (*strange, one, *domain)),
-                     text=f"{one.get('name')} may run on {' '.join(where) or 'no node'} only, as "
+            yield diagnostic_at(*(source.at(node.line) for node in (*strange, one, *domain)),
+                     message=f"{one.get('name')} may run on {' '.join(where) or 'no node'} only, as "
                                                f"the domain {one.get('domain')} is restricted: when that is lost, it "
                                                "runs nowhere")

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_MOVE, BY_TAKEOVER, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 from fenceline.config.lint.bonds import ANY_ROLE, is_local, is_storage
 from fenceline.config.lint.needs import needs
 
 
-@cib_rule("operation-twice", "Pacemaker Explained, resource operations: one of a name and interval", BY_TAKEOVER)
+@cib_rule("operation-twice", "Pacemaker Explained, resource operations: one of a name and interval", SHOWN_BY_TAKEOVER)
 def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two monitors of one interval: one of them is never run. Those of two roles have a rule of their own."""
     for one in config.cib.resources:
@@ -20,7 +20,7 @@ def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for op in one.operations:
             key = op.name, op.interval, op.role.lower()
             if key in seen:
-                yield at(op.place, seen[key], text=f"{one.id}: two operations {op.name} of the interval "
+                yield diagnostic_at(op.place, seen[key], message=f"{one.id}: two operations {op.name} of the interval "
                                                    f"{op.interval:g} s: Pacemaker takes one of them")
             seen.setdefault(key, op.place)
 
@@ -35,7 +35,7 @@ def _needed(config: SourceConfig) -> set[tuple[str, str]]:
     return {(one, other) for one, other in found if one != other}
 
 
-@cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", BY_TAKEOVER)
+@cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
 def apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A minus too many: what needs a disk may never be where that is."""
     cib = config.cib
@@ -45,11 +45,11 @@ def apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 "slave", "unpromoted"):
             for one, other in cib.ties(told):
                 if {(one, other), (other, one)} & needed:
-                    yield at(cib.at(told), text=f"{told.get('id')}: {one} is kept away from {other} (score "
+                    yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} is kept away from {other} (score "
                                                 f"{told.get('score')}), which it needs: it never works")
 
 
-@cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", BY_TAKEOVER)
+@cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
 def other_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The replica is promoted where its service already is, be it up to date there or not."""
     cib = config.cib
@@ -60,11 +60,11 @@ def other_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 and its not in cib.clones and points(told.get("score", "INFINITY")) >= INFINITY
                 # all of its instances know the same connections, and the firewall is where the address is
                 and (its, mine) not in pairs and not any(one.type == "conntrackd" for one in cib.units[mine])):
-            yield at(cib.at(told), text=f"{told.get('id')}: {mine} is promoted where {its} is, and not the other way "
+            yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {mine} is promoted where {its} is, and not the other way "
                                         f"round: {its} is placed first, whether the data there is up to date or not")
 
 
-@cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", BY_TAKEOVER)
+@cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
 def follows(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that is to be where a single resource is: it runs on that one node."""
     cib = config.cib
@@ -73,11 +73,11 @@ def follows(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for mine, its in cib.ties(told) if is_firm else ():
             if mine in cib.clones and its in cib.units.keys() - cib.clones.keys() and cib.meta_of(
                     cib.clones[mine]).get("clone-max", ("", ""))[0] != "1":
-                yield at(cib.at(told), text=f"{told.get('id')}: {mine} may only be where {its} is: one instance "
+                yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {mine} may only be where {its} is: one instance "
                                             "runs, and no other; the other way round is what was meant")
 
 
-@cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", BY_MOVE)
+@cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
 def one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Started in order, and stopped in any: the disk goes first."""
     cib = config.cib
@@ -90,12 +90,12 @@ def one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             continue
         for then, first in cib.ties(one):
             if is_storage(cib, first) and (then, first) not in stops:
-                yield at(cib.at(one), text=f"{one.get('id')}: symmetrical is off: at a stop {first} does not wait "
+                yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: symmetrical is off: at a stop {first} does not wait "
                                            f"until {then} is down, which is on it")
                 break
 
 
-@cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", BY_TAKEOVER)
+@cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
 def no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """``order o ms:promote fs``: the promotion of what is never promoted waits, and its start does not."""
     cib = config.cib
@@ -103,14 +103,14 @@ def no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         action, then = one.get("first-action").lower(), cib.unit_of(one.get("then"))
         if action in ("promote", "demote") and then in cib.units and not one.get("then-action") and not \
                 cib.is_promotable(then) and one.get("kind", "Mandatory").lower() != "optional":
-            yield at(cib.at(one), text=f"{one.get('id')}: no action is said of {one.get('then')}, so that it is "
+            yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: no action is said of {one.get('then')}, so that it is "
                                        f"{action}, which {one.get('then')} never does: the order means nothing, and "
                                        f"{one.get('then')} starts before {one.get('first')} is promoted (:start is "
                                        "missing)")
 
 
 @cib_rule("order-against-colocation", "Pacemaker Explained, constraints: who depends on another starts later",
-          BY_TAKEOVER)
+          SHOWN_BY_TAKEOVER)
 def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that waits for what is placed by it."""
     cib = config.cib
@@ -124,7 +124,7 @@ def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if (first, then) in placed and (then, first) not in placed and is_local(cib, then) and not is_local(
                     cib, first) and (first, then) not in needed and not cib.is_promotable(first) and not any(
                         re.search("clvm|dlm|lock|multipath|iscsi", part.type) for part in cib.units.get(first, ())):
-                yield at(cib.at(one), text=f"{one.get('id')}: {then} starts after {first}, which has to be where "
+                yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: {then} starts after {first}, which has to be where "
                                            f"{then} is: the order is the wrong way round, and {first} starts "
                                            "without it")
                 break

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import beside
 
 
-@cib_rule("listener-of-another", "ocf_heartbeat_oralsnr(7): sid, home, listener; Oracle Net: listener.ora", BY_LOSS)
+@cib_rule("listener-of-another", "ocf_heartbeat_oralsnr(7): sid, home, listener; Oracle Net: listener.ora", SHOWN_BY_POWER_LOSS)
 def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A listener that knows nothing of the database beside it."""
     cib = config.cib
@@ -19,8 +19,8 @@ def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         mine = [other for other in databases if other.unit in beside(cib, one)]
         sids = [other.value("sid") for other in mine]
         if mine and one.value("sid") not in sids:
-            yield at(*(part.parameters.get("sid", ("", part.place))[1] for part in (one, mine[0])),
-                     text=f"{one.id} is of the SID {one.value('sid')}, and {mine[0].id} of {sids[0]}: its monitor asks "
+            yield diagnostic_at(*(part.parameters.get("sid", ("", part.place))[1] for part in (one, mine[0])),
+                     message=f"{one.id} is of the SID {one.value('sid')}, and {mine[0].id} of {sids[0]}: its monitor asks "
                           "for a database that is not there")
         for other in mine:
             # a listener may have a home of its own, but not one that stays behind when the database's moves
@@ -30,7 +30,7 @@ def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if one.value("sid") == other.value("sid") and one.value("home") and other.value("home") and len(
                     set(told)) == 2:
                 stays = one if told[1] else other
-                yield at(stays.parameters["home"][1], text=f"{stays.id}: home={stays.value('home')} is on no disk that "
+                yield diagnostic_at(stays.parameters["home"][1], message=f"{stays.id}: home={stays.value('home')} is on no disk that "
                                                            "moves with it, as the other's is: the other node has "
                                                            "something else there, or nothing")
         for file in (file for file in config.own if re.search(r"^SID_LIST_|\(DESCRIPTION", file.source.text, re.M)):
@@ -38,12 +38,12 @@ def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             named = [match[1] for _, line in lines if (match := re.match(r"(\w+)\s*=", line))]
             told = one.value("listener", "LISTENER")
             if named and told not in named and "listener" in file.base:
-                yield at(one.parameters.get("listener", ("", one.place))[1],
-                         text=f"{one.id}: there is no listener {told} in {file.name} (but {', '.join(named)}): it "
+                yield diagnostic_at(one.parameters.get("listener", ("", one.place))[1],
+                         message=f"{one.id}: there is no listener {told} in {file.name} (but {', '.join(named)}): it "
                               "does not start")
             known = {match[1]: number for number, line in lines
                      if (match := re.search(r"\(\s*SID_NAME\s*=\s*([\w.]+)\s*\)", line))}
             if known and mine and not set(sids) & known.keys():
-                yield at(file.source.at(next(iter(known.values()))),
-                         text=f"the listener knows the SID {', '.join(known)}, and the database is {sids[0]}: nobody "
+                yield diagnostic_at(file.source.at(next(iter(known.values()))),
+                         message=f"the listener knows the SID {', '.join(known)}, and the database is {sids[0]}: nobody "
                               "is led to it")

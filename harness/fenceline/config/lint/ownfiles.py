@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, BY_MOVE, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
@@ -45,7 +45,7 @@ def _plain(value: str) -> str:
     return re.sub(r"^/var/run/", "/run/", value.rstrip("/"))
 
 
-@cib_rule("agent-and-file-differ", "the agent's metadata; the daemon's own file", BY_KILL)
+@cib_rule("agent-and-file-differ", "the agent's metadata; the daemon's own file", SHOWN_BY_KILL)
 def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that looks for the daemon elsewhere than its own file puts it."""
     files = [read_ini(one) for one in config.own if not _OTHERS.search(one.base)]
@@ -56,11 +56,11 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for one in mine if len(mine) <= len(told) else ():
             value, place = one.parameters.get(parameter, (usual, one.place))
             if value and _plain(value) not in {_plain(its) for text, _ in told for its in re.split(r",\s*", text)}:
-                yield at(place, told[-1][1], text=f"{one.id}: {parameter} is {value}, and the daemon's own file has "
+                yield diagnostic_at(place, told[-1][1], message=f"{one.id}: {parameter} is {value}, and the daemon's own file has "
                                                   f"{word} {told[-1][0]}: {why}")
 
 
-@cib_rule("config-of-another", "the agent's metadata: the daemon's configuration file", BY_LOSS)
+@cib_rule("config-of-another", "the agent's metadata: the daemon's configuration file", SHOWN_BY_POWER_LOSS)
 def other_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that starts its daemon with another file than the one that is there."""
     told = [(one, word) for one in config.cib.resources for word in _FILES
@@ -80,7 +80,7 @@ def other_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         same = same or [other for other in there if (whole := _WHOLE.get(one.type))
                         and re.search(whole, there[other].source.text, re.MULTILINE)]
         if len(same) == 1:
-            yield at(one.parameters[word][1], text=f"{one.id}: {word} is {path}, and the file is {same[0]} "
+            yield diagnostic_at(one.parameters[word][1], message=f"{one.id}: {word} is {path}, and the file is {same[0]} "
                                                    f"({there[same[0]].name}): it does not start, or as somebody else "
                                                    "wanted it")
 
@@ -182,7 +182,7 @@ def _asked(one: Primitive) -> Iterator[tuple[str, str, int, str]]:
             yield word, match[2], int(match[3] or (443 if match[1].lower() == "https" else 80)), match[4] or "/"
 
 
-@cib_rule("page-not-there", "ocf_heartbeat_apache(7), nginx, tomcat: statusurl, port", BY_KILL)
+@cib_rule("page-not-there", "ocf_heartbeat_apache(7), nginx, tomcat: statusurl, port", SHOWN_BY_KILL)
 def page(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor that asks for a page which the server's own files don't have: it runs, and is taken for dead."""
     for one in config.cib.resources:
@@ -192,16 +192,16 @@ def page(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         listens = " ".join(map(str, sorted(web.ports)))
         word = "squid_port" if one.type == "Squid" else "port"
         if one.value(word).isdigit() and web.is_whole and web.ports and int(one.value(word)) not in web.ports:
-            yield at(one.parameters[word][1], *web.ports.values(),
-                     text=f"{one.id}: {word} is {one.value(word)}, and the server listens on {listens}: {_ASKS}")
+            yield diagnostic_at(one.parameters[word][1], *web.ports.values(),
+                     message=f"{one.id}: {word} is {one.value(word)}, and the server listens on {listens}: {_ASKS}")
         for word, host, port, path in _asked(one):
             place = one.parameters.get(word, ("", one.place))[1]
             if host.lower() in config.known_nodes | own_addresses(config):
-                yield at(place, text=f"{one.id}: {word} asks {host}, wherever it runs: on the other node it is taken "
+                yield diagnostic_at(place, message=f"{one.id}: {word} asks {host}, wherever it runs: on the other node it is taken "
                                      "for dead")
                 continue
             if web.ports and web.is_whole and port not in web.ports:
-                yield at(place, *web.ports.values(), text=f"{one.id}: {word} asks port {port}, and the server listens "
+                yield diagnostic_at(place, *web.ports.values(), message=f"{one.id}: {word} asks port {port}, and the server listens "
                                                           f"on {listens}: {_ASKS}, and a service that runs is stopped")
                 continue
             if not web.pages or not word.startswith("status"):
@@ -209,19 +209,19 @@ def page(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             mine = [its for its in web.pages if its.path.rstrip("/") == path.rstrip("/") and its.port in (0, port)]
             if not mine:
                 there = ", ".join(f"{its.path}{f' on port {its.port}' if its.port else ''}" for its in web.pages)
-                yield at(place, *(its.place for its in web.pages),
-                         text=f"{one.id}: {word} asks for {path} on port {port}, and the status is at {there}: a "
+                yield diagnostic_at(place, *(its.place for its in web.pages),
+                         message=f"{one.id}: {word} asks for {path} on port {port}, and the status is at {there}: a "
                               "service that runs is taken for dead")
             elif _LOCAL.match(host) and all(its.shut for its in mine):
-                yield at(mine[0].shut, place, text=f"{path} is not open to the node itself, which {one.id} asks "
+                yield diagnostic_at(mine[0].shut, place, message=f"{path} is not open to the node itself, which {one.id} asks "
                                                     f"from: a service that runs is taken for dead")
 
 
-@rule("host-without-port", "Apache HTTP Server, mod_core: Listen, VirtualHost", BY_MOVE)
+@rule("host-without-port", "Apache HTTP Server, mod_core: Listen, VirtualHost", SHOWN_BY_MOVE)
 def host(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual host on a port on which nobody listens."""
     web = apache(config)
     for port, place in web.hosts if web.is_whole and web.ports else ():
         if port not in web.ports:
-            yield at(place, *web.ports.values(), text=f"a host on port {port}, and the server listens on "
+            yield diagnostic_at(place, *web.ports.values(), message=f"a host on port {port}, and the server listens on "
                                                       f"{' '.join(map(str, sorted(web.ports)))}: nobody reaches it")

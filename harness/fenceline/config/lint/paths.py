@@ -8,7 +8,7 @@ from difflib import get_close_matches
 
 from fenceline.config.adopt.advice import STORAGE
 from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, points
@@ -72,7 +72,7 @@ def data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
 
 
 @cib_rule("not-on-its-disk", "the agent's metadata, the database's manual: what moves is on the disk that moves",
-          BY_LOSS)
+          SHOWN_BY_POWER_LOSS)
 def not_on_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A folder on the node's own disk, where others beside it are on the shared one."""
     for one, word, folder, place in data(config):
@@ -81,8 +81,8 @@ def not_on_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             disk = _disk_apart(config.cib, one, folder)
             # what an agent itself is told has a rule of its own
             if disk is not None and place not in {its for _, its in one.parameters.values()}:
-                yield at(*(config.cib.at(outer) for outer in one.above[:1]), one.place, place, disk.place,
-                         text=f"{one.id}: {word}={folder} is on {disk.id}, and nothing binds the two: on another node "
+                yield diagnostic_at(*(config.cib.at(outer) for outer in one.above[:1]), one.place, place, disk.place,
+                         message=f"{one.id}: {word}={folder} is on {disk.id}, and nothing binds the two: on another node "
                               "there is nothing")
             continue
         if any(is_under(folder, mount) for mount in mounts):
@@ -92,7 +92,7 @@ def not_on_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             continue  # the root of NFSv4's exports is on each node
         near = [other.parameters["directory"][1] for other in config.cib.resources if other.type == "Filesystem"
                 and get_close_matches(folder, [other.value("directory")], 1, 0.9)]
-        yield at(place, *near, text=f"{one.id}: {word}={folder} is on no file system that moves with it "
+        yield diagnostic_at(place, *near, message=f"{one.id}: {word}={folder} is on no file system that moves with it "
                              f"({', '.join(mounts)}): the other node has something else there, or nothing")
 
 
@@ -114,7 +114,7 @@ def _unit_data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]
                 yield one, match[1], match[2], source.at(number)
 
 
-@cib_rule("starts-before-its-disk", "Pacemaker Explained, groups: started in the order in which they stand", BY_LOSS)
+@cib_rule("starts-before-its-disk", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_POWER_LOSS)
 def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service whose files are on a disk that its group mounts after it."""
     cib, told = config.cib, set()
@@ -126,11 +126,11 @@ def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if later and place not in {its for _, its in one.parameters.values()} and one.id not in told \
                 and (one.id, later[0].id) not in known:
             told.add(one.id)
-            yield at(*(cib.at(outer) for outer in one.above[:1]), one.place, place,
-                     text=f"{one.id} starts before {later[0].id} is mounted, where {word} is ({folder})")
+            yield diagnostic_at(*(cib.at(outer) for outer in one.above[:1]), one.place, place,
+                     message=f"{one.id} starts before {later[0].id} is mounted, where {word} is ({folder})")
 
 
-@cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", BY_LOSS)
+@cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
 def pages(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A web server that has a disk for itself, and nothing of what it serves on it."""
     for one in config.cib.resources:
@@ -144,18 +144,18 @@ def pages(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         # who may see a folder, and where its log is, is not what is served
         used = "\n".join(line for _, _, line in lines(config.own) if not _ABOUT.match(line))
         if told and not any(re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", used) for mount in mounts):
-            yield at(*(place for place, _ in told),
-                     text=f"{one.id} serves {' and '.join(dict.fromkeys(path for _, path in told))}, and its disk is "
+            yield diagnostic_at(*(place for place, _ in told),
+                     message=f"{one.id} serves {' and '.join(dict.fromkeys(path for _, path in told))}, and its disk is "
                           f"mounted on {', '.join(mounts)}: each node has pages of its own there, or none")
 
 
-@cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", BY_LOSS)
+@cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
 def at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A daemon that has its files on one service's disk, and listens on the address of another."""
     cib, there = config.cib, floating(config.cib)
     mounts = [one for one in cib.resources if one.type == "Filesystem" and len(one.value("directory")) > 1]
     told_of = {place.rpartition(":")[0] for rule in (pages, not_on_disk) for one in rule(config, _budget)
-               for place in one.places}
+               for place in one.locations}
     for file in (one for one in config.own if len(there) > 1 and one.name not in told_of):
         text = file.source.text
         used = [one for one in mounts if re.search(
@@ -165,7 +165,7 @@ def at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             said = listens_on(line.partition("#")[0])
             told = [address for address in there if address in said]
             if told and not any(one.unit in near for address in told for one in there[address]):
-                yield at(source.at(number), text=f"it listens on {told[0]}, which moves with another service than its "
+                yield diagnostic_at(source.at(number), message=f"it listens on {told[0]}, which moves with another service than its "
                                                  "disk: when the two are on different nodes nobody reaches it")
 
 
@@ -176,7 +176,7 @@ def may_meet(cib: Cib, one: Primitive, other: Primitive) -> bool:
 
 
 @cib_rule("lock-not-shared", "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
-          BY_LOSS)
+          SHOWN_BY_POWER_LOSS)
 def not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lock by which the nodes agree, on each node's own disk."""
     shared = [one.value("directory") for one in config.cib.resources
@@ -184,12 +184,12 @@ def not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in config.cib.resources:
         lock = one.value("ctdb_recovery_lock")
         if one.type == "CTDB" and lock.startswith("/") and shared and not any(is_under(lock, to) for to in shared):
-            yield at(one.parameters["ctdb_recovery_lock"][1],
-                     text=f"{one.id}: {lock} is on no file system that all nodes have ({', '.join(shared)}): each "
+            yield diagnostic_at(one.parameters["ctdb_recovery_lock"][1],
+                     message=f"{one.id}: {lock} is on no file system that all nodes have ({', '.join(shared)}): each "
                           "holds its own lock, and all are the first")
 
 
-@cib_rule("folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", BY_LOSS)
+@cib_rule("folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS)
 def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems in one folder hide each other; two exports of one fsid are one for their clients."""
     for type_, word, what in (("Filesystem", "directory", "are mounted on"), ("exportfs", "fsid", "have the fsid")):
@@ -205,8 +205,8 @@ def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if first is not one and not same and may_meet(config.cib, one, first):
                 ends = "the later one hides the first" if type_ == "Filesystem" else \
                     "clients take one for the other after a failover"
-                yield at(one.parameters[word][1], first.parameters[word][1],
-                         text=f"{one.id} and {first.id} {what} {value}: {ends}")
+                yield diagnostic_at(one.parameters[word][1], first.parameters[word][1],
+                         message=f"{one.id} and {first.id} {what} {value}: {ends}")
 
 
 def _volume(one: Primitive) -> tuple[str, str]:
@@ -214,7 +214,7 @@ def _volume(one: Primitive) -> tuple[str, str]:
     return volume_of(one.value("device") or one.value("path"))
 
 
-@cib_rule("volume-not-active", "ocf_heartbeat_LVM-activate(7): vgname, lvname", BY_LOSS)
+@cib_rule("volume-not-active", "ocf_heartbeat_LVM-activate(7): vgname, lvname", SHOWN_BY_POWER_LOSS)
 def not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A volume beside others that the cluster activates, which nobody does for it."""
     cib = config.cib
@@ -228,27 +228,27 @@ def not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         mine = [part for part in groups if part.value("vgname") == group]
         beside_ = [part for part in groups if part.unit == one.unit]
         if mine and all(part.value("lvname") not in ("", volume) for part in mine):
-            yield at(*(part.parameters["lvname"][1] for part in mine), one.place,
-                     text=f"{one.id} needs the volume {volume}, and {mine[0].id} activates {mine[0].value('lvname')} "
+            yield diagnostic_at(*(part.parameters["lvname"][1] for part in mine), one.place,
+                     message=f"{one.id} needs the volume {volume}, and {mine[0].id} activates {mine[0].value('lvname')} "
                           "alone: it can't be mounted")
         elif not mine and beside_ and known <= used:
             word = "device" if "device" in one.parameters else "path"
-            yield at(one.parameters[word][1], text=f"{one.id} needs the volume group {group}, and the cluster "
+            yield diagnostic_at(one.parameters[word][1], message=f"{one.id} needs the volume group {group}, and the cluster "
                                                    f"activates {', '.join(sorted(known))}: it can't be mounted")
 
 
-@cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", BY_LOSS)
+@cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
 def by_turn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that comes when iSCSI logs in, and is called by the order in which disks come."""
     for one in config.cib.resources:
         device, beside_ = one.value("device"), config.cib.units[one.unit]
         if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in beside_):
-            yield at(one.parameters["device"][1],
-                     text=f"{one.id}: {device}: a disk of iSCSI gets such a name in the order in which disks are "
+            yield diagnostic_at(one.parameters["device"][1],
+                     message=f"{one.id}: {device}: a disk of iSCSI gets such a name in the order in which disks are "
                           "found: on another node it may be another disk; /dev/disk/by-path has one that stays")
 
 
-@cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", BY_LOSS)
+@cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", SHOWN_BY_POWER_LOSS)
 def other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A volume group that nothing uses, beside a disk of one that nothing activates."""
     cib = config.cib
@@ -266,7 +266,7 @@ def other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     and group not in groups):
                 word = "vgname" if "vgname" in one.parameters else "volgrpname"
                 its = "device" if "device" in part.parameters else "path"
-                yield at(one.parameters[word][1], part.parameters[its][1],
-                         text=f"{one.id} activates {name}, which nothing uses, and {part.id} needs {part.value(its)}: "
+                yield diagnostic_at(one.parameters[word][1], part.parameters[its][1],
+                         message=f"{one.id} activates {name}, which nothing uses, and {part.id} needs {part.value(its)}: "
                               "nobody activates that")
                 break

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import read_ini
 from fenceline.config.lint.paths import may_meet
@@ -27,7 +27,7 @@ _LISTENERS = (
 _ANY = ("", "*", "0.0.0.0", None)
 
 
-@cib_rule("port-twice", "bind(2): EADDRINUSE", BY_LOSS)
+@cib_rule("port-twice", "bind(2): EADDRINUSE", SHOWN_BY_POWER_LOSS)
 def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two services of one node on one port, or one that wants it twice."""
     found = []
@@ -46,12 +46,12 @@ def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         # hosts of one server share a port, and nodes have a file each
         if port == its and is_same and (may_meet(config.cib, one, other) if one is not other else (
                 one.type.startswith("tomcat") and place.rpartition(":")[0] == where.rpartition(":")[0])):
-            yield at(where, place, text=f"{other.id} and {one.id} both listen on port {port}: on one node the second "
+            yield diagnostic_at(where, place, message=f"{other.id} and {one.id} both listen on port {port}: on one node the second "
                                         "of them does not start" if one is not other else
                      f"{one.id} listens on port {port} twice: it does not start as a whole")
 
 
-@rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", BY_MOVE)
+@rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
 def empty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A range that ends before it begins, and an FTP server that waits for an inetd."""
     for file in config.own:
@@ -60,9 +60,9 @@ def empty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             most, there = told.get((section, word.replace("min", "max", 1)), ("", ""))
             if re.search("min.*port|port.*min", word) and value.isdigit() and most.isdigit() and 0 < int(most) < int(
                     value):
-                yield at(place, there, text=f"{word} is {value}, and the most is {most}: there is no port between them")
+                yield diagnostic_at(place, there, message=f"{word} is {value}, and the most is {most}: there is no port between them")
         value, place = told.get(("", "listen"), ("", ""))
         if "vsftpd" in file.base and value.upper() == "NO" and told.get(("", "listen_ipv6"), ("", ""))[
                 0].upper() != "YES" and not any("inetd" in one.name for one in config.own):
-            yield at(place, text="listen is off, also for IPv6: vsftpd ends at once, as it is to be started by an "
+            yield diagnostic_at(place, message="listen is off, also for IPv6: vsftpd ends at once, as it is to be started by an "
                                  "inetd")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import STORAGE
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import beside, own_addresses
@@ -35,7 +35,7 @@ def _behind(config: SourceConfig) -> list[Primitive]:
             and not _PROXIES.fullmatch(one.type.removesuffix(".service"))]
 
 
-@cib_rule("proxied-to-one-node", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", BY_LOSS)
+@cib_rule("proxied-to-one-node", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS)
 def to_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks one node for what moves with it."""
     own, behind = own_addresses(config), _behind(config)
@@ -44,12 +44,12 @@ def to_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     asked = [(match[1], source.at(number)) for source, number, line in lines(config.own)
              if line.lstrip()[:1] not in ("#", ";") and (match := _AWAY.match(line)) and match[1] in own]
     if len({address for address, _ in asked}) == 1 and behind and all(one.unit in moves for one in behind):
-        yield at(*(place for _, place in asked),
-                 text=f"{asked[0][0]} is one node's own address, and {behind[0].id} moves with the proxy: after a "
+        yield diagnostic_at(*(place for _, place in asked),
+                 message=f"{asked[0][0]} is one node's own address, and {behind[0].id} moves with the proxy: after a "
                       "failover nobody answers there; 127.0.0.1 is wherever it runs")
 
 
-@cib_rule("proxied-to-nobody", "nginx: proxy_pass; Apache HTTP Server: ProxyPass", BY_KILL)
+@cib_rule("proxied-to-nobody", "nginx: proxy_pass; Apache HTTP Server: ProxyPass", SHOWN_BY_KILL)
 def to_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks at a port where nobody listens, beside a service that nobody asks."""
     asked: dict[int, str] = {}
@@ -73,13 +73,13 @@ def to_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                  one.on_node or "" for one in config.own if one.name == file))}
     usual = _USUAL.get(name, port)
     if there:
-        yield at(place, *there.values(), text=f"nobody listens on port {port}: {behind[0].id} does on "
+        yield diagnostic_at(place, *there.values(), message=f"nobody listens on port {port}: {behind[0].id} does on "
                                               f"{' '.join(map(str, there))}")
     elif usual != port and usual not in asked:
-        yield at(place, remark=True, text=f"port {port}: {name} listens on {usual} if its own file says nothing else")
+        yield diagnostic_at(place, is_note=True, message=f"port {port}: {name} listens on {usual} if its own file says nothing else")
 
 
-@rule("proxied-to-unknown", "nginx: upstream, proxy_pass: host not found in upstream", BY_LOSS)
+@rule("proxied-to-unknown", "nginx: upstream, proxy_pass: host not found in upstream", SHOWN_BY_POWER_LOSS)
 def to_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A name a letter away from the group of servers that is meant: nginx does not start."""
     known = {match[1] for _, _, line in lines(config.own) if (match := re.match(r"\s*upstream\s+([\w.-]+)", line))}
@@ -87,4 +87,4 @@ def to_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         match = re.search(r"\b(?:proxy|fastcgi|uwsgi|grpc)_pass\s+(?:\w+://)?([\w.-]+)", line.partition("#")[0])
         near = nearly(match[1], known) if match else ""
         if near:
-            yield at(source.at(number), text=f"there is no upstream {match[1]}, but {near}: nginx does not start")
+            yield diagnostic_at(source.at(number), message=f"there is no upstream {match[1]}, but {near}: nginx does not start")

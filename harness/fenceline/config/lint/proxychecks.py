@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DEATH, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.haproxy import NO_HTTP, Section, sections
 
@@ -22,7 +22,7 @@ def _pages(one: Section) -> list[tuple[str, str]]:
     return [(place, next((word for word in words if word.startswith("/")), "/")) for place, words in told]
 
 
-@rule("proxy-check-of-no-http", "HAProxy, Configuration Manual: option httpchk; server, port", BY_DEATH)
+@rule("proxy-check-of-no-http", "HAProxy, Configuration Manual: option httpchk; server, port", SHOWN_BY_REAL_SERVER_LOSS)
 def of_no_http(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A page that is asked of a database: all its servers are taken for dead."""
     for one in (one for file in sections(config) for one in file):
@@ -34,12 +34,12 @@ def of_no_http(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         asked = [(place, port) for place, words in one.all("server") if "check" in {*words, *usual}
                  and "port" not in words and (port := "".join(words[2:3]).rpartition(":")[2]) in NO_HTTP]
         if asked:
-            yield at(*(place for place, _ in asked),
-                     text=f"{one.name}: a page is asked for on port {asked[0][1]}, where {NO_HTTP[asked[0][1]]} is: it "
+            yield diagnostic_at(*(place for place, _ in asked),
+                     message=f"{one.name}: a page is asked for on port {asked[0][1]}, where {NO_HTTP[asked[0][1]]} is: it "
                           "is always taken for dead; port says where its checker is")
 
 
-@rule("proxy-writes-to-replicas", "Patroni, REST API: GET /primary", BY_DEATH)
+@rule("proxy-writes-to-replicas", "Patroni, REST API: GET /primary", SHOWN_BY_REAL_SERVER_LOSS)
 def to_replicas(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Servers of Patroni's that are all asked whether they live, and nobody which of them takes writes."""
     for file in sections(config):
@@ -49,5 +49,5 @@ def to_replicas(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         wrong = [(one, place, page) for one, place, page in asked if not _READER.match(page)]
         if wrong and not any(_WRITER.match(page) for _, _, page in asked):
             one, place, page = wrong[0]
-            yield at(place, text=f"{one.name}: {page} is answered by replicas, too, and nobody is asked for /primary: "
+            yield diagnostic_at(place, message=f"{one.name}: {page} is answered by replicas, too, and nobody is asked for /primary: "
                                  "writes are sent to who refuses them")

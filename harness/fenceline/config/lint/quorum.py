@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LINK, BY_LOSS, BY_NOTHING, BY_SPLIT, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import File, SourceConfig, nodes_of
 from fenceline.config.adopt.plainfiles import Told
 from fenceline.config.convert.blocks import Directive
@@ -26,7 +26,7 @@ def votes(corosync: File) -> int:
     return found
 
 
-@rule("wait-for-all", "votequorum(5), wait_for_all", BY_SPLIT)
+@rule("wait-for-all", "votequorum(5), wait_for_all", SHOWN_BY_PARTITION)
 def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that boots alone has quorum, and shoots the other."""
     corosync = config.corosync
@@ -34,12 +34,12 @@ def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     # cman has no such word: there it is so by nature
     if told is not None and "wait_for_all" in corosync.source.text and told.value == "0" and _number(
             corosync.last("quorum", "two_node")) == 1:
-        yield at(told.place, text="wait_for_all is off with two_node: a node that boots and does not see the other has "
+        yield diagnostic_at(told.place, message="wait_for_all is off with two_node: a node that boots and does not see the other has "
                                   "quorum at once and shoots it; with dead heartbeat links the two shoot each other at "
                                   "every boot")
 
 
-@rule("two-node", "votequorum(5), two_node", BY_LOSS)
+@rule("two-node", "votequorum(5), two_node", SHOWN_BY_POWER_LOSS)
 def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """two_node where it does not belong, or missing."""
     corosync = config.corosync
@@ -47,18 +47,18 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     policy_ = config.option("no-quorum-policy")
     if corosync and not nodes and config.cib and len(config.members) == 2 and not any(corosync.root.all("quorum")) \
             and any(corosync.root.all("service")) and (policy_ is None or policy_.value == "stop"):
-        yield at(policy_.place if policy_ else config.cib.source.at(1),
-                 text="two nodes of Corosync 1, whose votes Pacemaker counts itself, and no-quorum-policy is stop: "
+        yield diagnostic_at(policy_.place if policy_ else config.cib.source.at(1),
+                 message="two nodes of Corosync 1, whose votes Pacemaker counts itself, and no-quorum-policy is stop: "
                       "when one is lost, the other has no quorum, and stops its services")
     if not nodes:
         return
     told = corosync.last("quorum", "two_node")
     if _number(told) == 1 and (len(nodes) != 2 or config.has_device):
         why = "a quorum device" if config.has_device else f"{len(nodes)} nodes"
-        yield at(told.place, text=f"two_node with {why}: it is for two nodes that nobody decides between")
+        yield diagnostic_at(told.place, message=f"two_node with {why}: it is for two nodes that nobody decides between")
     elif _number(told) == 1 and policy_ is not None and policy_.value.lower() == "ignore":
-        yield at(policy_.place, told.place, remark=True,
-                 text="no-quorum-policy=ignore with two_node: one of two nodes has quorum as it is, but for one that "
+        yield diagnostic_at(policy_.place, told.place, is_note=True,
+                 message="no-quorum-policy=ignore with two_node: one of two nodes has quorum as it is, but for one that "
                       "boots and has not seen the other yet: that one shoots it now, and starts the services")
     elif _number(told) != 1 and len(nodes) == 2 and not config.has_device and votes(
             corosync) == 2 and corosync.last("quorum", "provider"):
@@ -68,20 +68,20 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if _number(ties) == 1:
             which = who.value.split()[0] if who is not None and who.value else "lowest"
             if not ignored:
-                yield at(ties.place, text=f"auto_tie_breaker with two nodes: the one with the nodeid {which} always "
+                yield diagnostic_at(ties.place, message=f"auto_tie_breaker with two nodes: the one with the nodeid {which} always "
                                           "has quorum, and the other one never alone: when that node is lost, nobody "
                                           "takes over")
         elif ignored:
-            yield at(corosync.at(block), ignored.place, remark=True,
-                     text="no-quorum-policy=ignore in the place of two_node: a node that boots and does not see the "
+            yield diagnostic_at(corosync.at(block), ignored.place, is_note=True,
+                     message="no-quorum-policy=ignore in the place of two_node: a node that boots and does not see the "
                           "other does not wait for it, and starts the services too")
         else:
-            yield at(corosync.at(block), text="two nodes without two_node and without a quorum device: when one is "
+            yield diagnostic_at(corosync.at(block), message="two nodes without two_node and without a quorum device: when one is "
                                               "lost, the other has no quorum, and stops its services")
 
 
 @rule("last-man-standing", "Red Hat, Configuring and managing high availability clusters: last_man_standing needs "
-      "wait_for_all", BY_SPLIT)
+      "wait_for_all", SHOWN_BY_PARTITION)
 def last_man(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The votes become fewer with the nodes, and a part that starts alone begins with few."""
     corosync = config.corosync
@@ -89,8 +89,8 @@ def last_man(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for word in ("last_man_standing", "wait_for_all", "auto_tie_breaker", "two_node")}
     if _number(told["last_man_standing"]) == 1 and not config.has_device and not any(
             _number(told[word]) == 1 for word in ("wait_for_all", "auto_tie_breaker", "two_node")):
-        yield at(told["last_man_standing"].place,
-                 text="last_man_standing without wait_for_all: nodes that were left out, and start again without the "
+        yield diagnostic_at(told["last_man_standing"].place,
+                 message="last_man_standing without wait_for_all: nodes that were left out, and start again without the "
                       "others, may have quorum beside those that went on")
 
 
@@ -104,11 +104,11 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     device = corosync.last("quorum", "device", "votes") if corosync else None
     there = votes(corosync) + (_number(device) or 0) if nodes else 0
     if device is not None and expected is not None and expected - (_number(device) or 0) < 2:
-        yield at(told.place, device.place,
-                 text=f"expected_votes is {expected}, the quorum device's {device.value} among them: fewer than two "
+        yield diagnostic_at(told.place, device.place,
+                 message=f"expected_votes is {expected}, the quorum device's {device.value} among them: fewer than two "
                       "are left for the nodes, and Corosync does not start")
     elif expected is not None and nodes and (device or not config.has_device) and expected != there:
-        yield at(told.place, text=_expected(expected, there))
+        yield diagnostic_at(told.place, message=_expected(expected, there))
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
         members = [one for one in root.walk() if one.tag == "clusternode"]
@@ -121,7 +121,7 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             text = one.get("expected_votes")
             if text.isdigit() and int(text) != there and one.get("two_node") != "1":
                 more = [source.at(node.line) for node in members if node.get("votes", "1") != "1"]
-                yield at(source.at(one.line), *more, text=_expected(int(text), there))
+                yield diagnostic_at(source.at(one.line), *more, message=_expected(int(text), there))
 
 
 def _expected(expected: int, votes: int) -> str:
@@ -134,7 +134,7 @@ def _expected(expected: int, votes: int) -> str:
     return f"expected_votes is {expected}, and there are {votes} votes: {what}"
 
 
-@rule("cman-two-node", "cman(5), two_node", BY_LOSS)
+@rule("cman-two-node", "cman(5), two_node", SHOWN_BY_POWER_LOSS)
 def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """two_node of cman where it does not belong, or missing."""
     if config.cluster_conf is None:
@@ -144,17 +144,17 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cman = next(root.all("cman"), None)
     has = cman is not None and cman.get("two_node") == "1"
     if len(members) == 2 and not has and not any(one.tag == "quorumd" for one in root.walk()):
-        yield at(source.at((cman or root).line), text="two nodes without two_node=\"1\" and without a quorum disk: "
+        yield diagnostic_at(source.at((cman or root).line), message="two nodes without two_node=\"1\" and without a quorum disk: "
                                                       "when one is lost, the other has no quorum")
     elif has and (len(members) > 2 or any(one.tag == "quorumd" for one in root.walk())):
         why = f"{len(members)} nodes" if len(members) > 2 else "a quorum disk"
-        yield at(source.at(cman.line), text=f"two_node with {why}: any one node alone has quorum")
+        yield diagnostic_at(source.at(cman.line), message=f"two_node with {why}: any one node alone has quorum")
     elif has and cman.get("expected_votes", "1") != "1":
-        yield at(source.at(cman.line), text=f"two_node with expected_votes={cman.get('expected_votes')}: cman wants 1 "
+        yield diagnostic_at(source.at(cman.line), message=f"two_node with expected_votes={cman.get('expected_votes')}: cman wants 1 "
                                             "there, and does not start otherwise")
 
 
-@rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", BY_SPLIT)
+@rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
 def never_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heuristics that can't reach the score that a node needs."""
     source, root = config.cluster_conf or (None, None)
@@ -162,11 +162,11 @@ def never_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         scores = [part.get("score", "1") for part in one.all("heuristic")]
         least = one.get("min_score")
         if least.isdigit() and all(map(str.isdigit, scores)) and scores and int(least) > sum(map(int, scores)):
-            yield at(source.at(one.line), text=f"min_score is {least}, and all heuristics together have "
+            yield diagnostic_at(source.at(one.line), message=f"min_score is {least}, and all heuristics together have "
                                                f"{sum(map(int, scores))}: no node ever has the quorum disk's votes")
 
 
-@rule("quorum-disk-slower", "qdisk(5), Quorum Disk Timings", BY_SPLIT)
+@rule("quorum-disk-slower", "qdisk(5), Quorum Disk Timings", SHOWN_BY_PARTITION)
 def quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman gives a node up before its quorum disk has decided."""
     if config.cluster_conf is None:
@@ -183,42 +183,42 @@ def quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         interval, tko, *waits = map(int, told)
         needs = interval * (tko + sum(waits))
         if whole <= needs:
-            yield at(source.at(one.line), source.at(totem.line if totem else one.line),
-                     text=f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needs} s to "
+            yield diagnostic_at(source.at(one.line), source.at(totem.line if totem else one.line),
+                     message=f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needs} s to "
                           f"decide, and the token is {whole:g} s: cman loses its vote just when it is needed; twice as "
                           "long is good")
 
 
 @cib_rule("no-quorum-policy", "Pacemaker Explained, cluster options: no-quorum-policy",
-          f"{BY_SPLIT}, or most nodes lose their power")
+          f"{SHOWN_BY_PARTITION}, or most nodes lose their power")
 def policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """``ignore`` where there is a majority; ``stop`` where locks can't be let go."""
     told = config.option("no-quorum-policy")
     value = told.value.lower() if told else "stop"
     if value == "ignore" and (len(config.members) > 2 or config.has_device):
-        yield at(told.place, text=f"no-quorum-policy=ignore with {len(config.members)} nodes: a node that is cut off "
+        yield diagnostic_at(told.place, message=f"no-quorum-policy=ignore with {len(config.members)} nodes: a node that is cut off "
                                   "goes on as if it had quorum, shoots the others and starts their services")
     locks = [one for one in config.cib.resources if one.type in ("controld", "o2cb")]
     if told is None and "no-quorum-policy" in misspelt(config) or told and value not in VALUES["no-quorum-policy"]:
         return  # that it is misspelt is said
     if value in ("stop", "suicide", "fence") and locks:
         place = told.place if told else locks[0].place
-        yield at(place, text=f"no-quorum-policy={value} with a cluster file system: a node without quorum can't "
+        yield diagnostic_at(place, message=f"no-quorum-policy={value} with a cluster file system: a node without quorum can't "
                              "unmount what its locks wait for, its stops time out, and it is shot as soon as there is "
                              "quorum; freeze is what dlm needs")
 
 
-@rule("one-link", "corosync.conf(5), nodelist: ring1_addr", BY_LINK)
+@rule("one-link", "corosync.conf(5), nodelist: ring1_addr", SHOWN_BY_LINK_LOSS)
 def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One cable or switch is a split."""
     corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
     if len(nodes) > 1 and not any(one.name.startswith("ring1_addr") for node in nodes for one in node.body or ()):
-        yield at(*(corosync.at(one) for one in nodes), remark=True,
-                 text="one link only: unless it is a bond, one cable or switch is a split")
+        yield diagnostic_at(*(corosync.at(one) for one in nodes), is_note=True,
+                 message="one link only: unless it is a bond, one cable or switch is a split")
 
 
-@rule("corosync-differs", "corosync.conf(5): the same on all nodes", BY_NOTHING)
+@rule("corosync-differs", "corosync.conf(5): the same on all nodes", SHOWN_BY_NOTHING)
 def differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes with different configurations."""
     for other in config.other_corosync:
@@ -228,11 +228,11 @@ def differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         lines = other.source.text.splitlines()
         number = next((index for index, (one, two) in enumerate(zip(first, lines, strict=False), 1)
                        if one != two and "bindnetaddr" not in one), min(len(first), len(lines)) + 1)
-        yield at(other.source.at(min(number, max(1, len(lines)))), config.corosync.source.at(min(number, len(first))),
-                 text=f"{other.source.name} and {config.corosync.source.name} differ")
+        yield diagnostic_at(other.source.at(min(number, max(1, len(lines)))), config.corosync.source.at(min(number, len(first))),
+                 message=f"{other.source.name} and {config.corosync.source.name} differ")
 
 
-@rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", BY_NOTHING)
+@rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
 def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A script whose nodes are at other addresses than those of the corosync.conf beside it."""
     scripts = [one for one in config.files if one.kind == "pcs" and config.corosync is not None
@@ -244,8 +244,8 @@ def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             here, there = (_told_addresses(told[name]) for told in (mine, its))
             if here and there and here != there:
                 strange = next((inner for inner in mine[name].body if inner.value in here - there), mine[name])
-                yield at(config.corosync.at(strange), one.source.at(its[name].line),
-                         text=f"{name} is at {', '.join(sorted(here - there)) or 'fewer addresses'} here, and at "
+                yield diagnostic_at(config.corosync.at(strange), one.source.at(its[name].line),
+                         message=f"{name} is at {', '.join(sorted(here - there)) or 'fewer addresses'} here, and at "
                               f"{', '.join(sorted(there - here)) or 'fewer'} where the cluster is set up")
 
 
@@ -267,7 +267,7 @@ def _said(file: File) -> list[object]:
     return inside(file.root)
 
 
-@rule("consensus", "corosync.conf(5): token, consensus", BY_SPLIT)
+@rule("consensus", "corosync.conf(5): token, consensus", SHOWN_BY_PARTITION)
 def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """consensus shorter than 1.2 x token."""
     corosync = config.corosync
@@ -279,9 +279,9 @@ def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for one in root.all("totem"):
             mine, its = one.get("consensus"), one.get("token", "10000")
             if mine.isdigit() and its.isdigit() and int(mine) < 1.2 * int(its):
-                yield at(source.at(one.line), text=f"consensus {mine} ms is less than 1.2 x token ({its} ms): "
+                yield diagnostic_at(source.at(one.line), message=f"consensus {mine} ms is less than 1.2 x token ({its} ms): "
                                                    "memberships may never settle")
         return
     if value is not None and value < 1.2 * (token or 3000):
-        yield at(told.place, text=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): memberships "
+        yield diagnostic_at(told.place, message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): memberships "
                                   "may never settle")

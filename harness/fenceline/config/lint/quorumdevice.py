@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_SPLIT, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
@@ -28,25 +28,25 @@ def _devices(config: SourceConfig) -> Iterator[Directive]:
         yield from (one for one in block.all("device") if one.body is not None and _told(one, "model"))
 
 
-@rule("quorum-device-refuses", f"{_MAN}: model, host, tls", BY_SPLIT)
+@rule("quorum-device-refuses", f"{_MAN}: model, host, tls", SHOWN_BY_PARTITION)
 def refuses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that never starts: its vote is missing."""
     for device in _devices(config):
         corosync, model = config.corosync, _told(device, "model")
         if model.value != "net":
-            yield at(corosync.at(model), text=f"there is no model {model.value}, but net: corosync-qdevice does not "
+            yield diagnostic_at(corosync.at(model), message=f"there is no model {model.value}, but net: corosync-qdevice does not "
                                               "start")
             continue
         nets = list(device.all("net"))
         if nets and not any(_told(one, "host") for one in nets):
-            yield at(corosync.at(nets[0]), text="the quorum device has no host: corosync-qdevice does not start")
+            yield diagnostic_at(corosync.at(nets[0]), message="the quorum device has no host: corosync-qdevice does not start")
         for one in (told for net in nets if (told := _told(net, "tls"))):
             if one.value.lower() not in _VALUES["tls"]:
-                yield at(corosync.at(one), text=f"tls is {one.value}, and may be on, off or required: "
+                yield diagnostic_at(corosync.at(one), message=f"tls is {one.value}, and may be on, off or required: "
                                                 "corosync-qdevice does not start")
 
 
-@rule("quorum-device-uneven", f"{_MAN}, model net algorithms: ffsplit is for an even number of nodes", BY_LOSS)
+@rule("quorum-device-uneven", f"{_MAN}, model net algorithms: ffsplit is for an even number of nodes", SHOWN_BY_POWER_LOSS)
 def uneven(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One more vote, that more are needed for."""
     nodes = nodes_of(config.corosync) if config.corosync else []
@@ -54,12 +54,12 @@ def uneven(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         how = next((told for net in device.all("net") if (told := _told(net, "algorithm"))), None)
         if len(nodes) % 2 and len(nodes) > 1 and (how is None or how.value == "ffsplit"):
             most = len(nodes) // 2 + 1
-            yield at(config.corosync.at(how or device),
-                     text=f"ffsplit with {len(nodes)} nodes: without the device {most} of them have quorum, with it "
+            yield diagnostic_at(config.corosync.at(how or device),
+                     message=f"ffsplit with {len(nodes)} nodes: without the device {most} of them have quorum, with it "
                           f"{most} have it only while the device answers; lms is for an uneven number")
 
 
-@rule("heuristics-say-nothing", f"{_MAN}, quorum.device.heuristics: mode, exec_NAME, timeout", BY_SPLIT)
+@rule("heuristics-say-nothing", f"{_MAN}, quorum.device.heuristics: mode, exec_NAME, timeout", SHOWN_BY_PARTITION)
 def heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Commands that are never run, that always fail or never, or that are not waited for."""
     corosync = config.corosync
@@ -68,13 +68,13 @@ def heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         mode = _told(block, "mode")
         commands = [one for one in block.body or () if one.name.startswith("exec_")]
         if mode is not None and mode.value not in _VALUES["mode"]:
-            yield at(corosync.at(mode), text=f"mode is {mode.value}, and may be on, sync or off: corosync-qdevice does "
+            yield diagnostic_at(corosync.at(mode), message=f"mode is {mode.value}, and may be on, sync or off: corosync-qdevice does "
                                              "not start")
         elif commands and (mode is None or mode.value == "off"):
-            yield at(corosync.at(mode or block), *map(corosync.at, commands),
-                     text="mode is off, as it is by default: the heuristics are never run")
+            yield diagnostic_at(corosync.at(mode or block), *map(corosync.at, commands),
+                     message="mode is off, as it is by default: the heuristics are never run")
         elif mode is not None and mode.value != "off" and not commands:
-            yield at(corosync.at(mode), text=f"mode is {mode.value}, and there is no command (exec_NAME): in a split "
+            yield diagnostic_at(corosync.at(mode), message=f"mode is {mode.value}, and there is no command (exec_NAME): in a split "
                                              "the device knows nothing of the network that clients use")
         for word, (longer, usual) in _TIMES.items():
             mine, its = _told(block, word), _told(device, longer)
@@ -82,17 +82,17 @@ def heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if mine is None or not mine.value.isdigit():
                 continue
             if int(mine.value) >= most:
-                yield at(corosync.at(mine), *([corosync.at(its)] if its else []),
-                         text=f"the heuristics may take {mine.value} ms, and the device waits {most} ms ({longer}): "
+                yield diagnostic_at(corosync.at(mine), *([corosync.at(its)] if its else []),
+                         message=f"the heuristics may take {mine.value} ms, and the device waits {most} ms ({longer}): "
                               "when a command hangs, the vote is lost")
             elif not _SHORTEST <= int(mine.value) <= _LONGEST:
-                yield at(corosync.at(mine), text=f"{word} {mine.value} ms: corosync-qdevice wants {_SHORTEST} to "
+                yield diagnostic_at(corosync.at(mine), message=f"{word} {mine.value} ms: corosync-qdevice wants {_SHORTEST} to "
                                                  f"{_LONGEST} ms, and does not start")
         for one in commands:
             program, asked = one.words[1] if len(one.words) > 1 else "", ADDRESS.findall(one.value)
             if program.lstrip("\"'")[:1] != "/":
-                yield at(corosync.at(one), text=f"{program or 'nothing'} is no path: corosync-qdevice does not look "
+                yield diagnostic_at(corosync.at(one), message=f"{program or 'nothing'} is no path: corosync-qdevice does not look "
                                                 "for commands: this one always fails")
             elif asked and all(address in moved or address in own or address.startswith("127.") for address in asked):
-                yield at(corosync.at(one), text=f"{' '.join(asked)} is the cluster's own: who has it always reaches "
+                yield diagnostic_at(corosync.at(one), message=f"{' '.join(asked)} is the cluster's own: who has it always reaches "
                                                 "it, and says nothing of the network")

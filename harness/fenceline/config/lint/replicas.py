@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import is_true
@@ -21,7 +21,7 @@ _NOTIFIED = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "rabbitmq-cluster"
 _ONE_WRITER = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "db2", "SAPHana", "SAPHanaController")
 
 
-@cib_rule("replicas-not-told", "the agent's metadata: notify=true, node_list", BY_LOSS)
+@cib_rule("replicas-not-told", "the agent's metadata: notify=true, node_list", SHOWN_BY_POWER_LOSS)
 def not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Replicas that never hear who was promoted, or of a node that is none."""
     cib = config.cib
@@ -29,22 +29,22 @@ def not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if one.cloned is None or not cib.is_promotable(one.cloned.get("id")) or one.type not in _NOTIFIED:
             continue
         if not is_true(one.meta | cib.meta_of(one.cloned), "notify", False):
-            yield at(cib.at(one.cloned), text=f"{one.cloned.get('id')} has no notify=true: {one.id} is not told who is "
+            yield diagnostic_at(cib.at(one.cloned), message=f"{one.cloned.get('id')} has no notify=true: {one.id} is not told who is "
                                               "promoted, and its replicas follow nobody")
         if one.type == "pgsql" and one.value("rep_mode", "none") == "none":
-            yield at(one.parameters.get("rep_mode", ("", one.place))[1],
-                     text=f"{one.id}: rep_mode is none, as it is by default: each node has a database of its own, and "
+            yield diagnostic_at(one.parameters.get("rep_mode", ("", one.place))[1],
+                     message=f"{one.id}: rep_mode is none, as it is by default: each node has a database of its own, and "
                           "none is promoted")
         told = [name for name in re.split(r"[\s,]+", one.value("node_list")) if name]
         strange = [name for name in told if name not in config.members]
         missing = [name for name in config.members if name not in told]
         if strange or (told and missing):
-            yield at(one.parameters["node_list"][1],
-                     text=f"{one.id}: node_list is {' '.join(told)}, and the nodes are {' '.join(config.members)}: "
+            yield diagnostic_at(one.parameters["node_list"][1],
+                     message=f"{one.id}: node_list is {' '.join(told)}, and the nodes are {' '.join(config.members)}: "
                           "who is not in it never becomes a replica")
 
 
-@cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", BY_LOSS)
+@cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
 def several(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases that are written to, of a kind of which all others follow one."""
     cib = config.cib
@@ -52,11 +52,11 @@ def several(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         meta = cib.meta_of(one.cloned) if one.cloned is not None and one.type in _ONE_WRITER else {}
         most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
         if most.isdigit() and int(most) > 1:
-            yield at(place, text=f"{one.cloned.get('id')} is promoted on {most} nodes: {one.id} has one that "
+            yield diagnostic_at(place, message=f"{one.cloned.get('id')} is promoted on {most} nodes: {one.id} has one that "
                                  "is written to, and replicas of that: the second one has a history of its own")
 
 
-@cib_rule("galera-not-whole", "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted", BY_LOSS)
+@cib_rule("galera-not-whole", "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted", SHOWN_BY_POWER_LOSS)
 def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Galera cluster of which one node alone is a database."""
     cib = config.cib
@@ -64,7 +64,7 @@ def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         meta = cib.meta_of(one.cloned)
         most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(one.cloned))
         if most.isdigit() and int(most) < min(3, len(config.members)):
-            yield at(place, text=f"{one.cloned.get('id')} is promoted on {most} of {len(config.members)} nodes: in "
+            yield diagnostic_at(place, message=f"{one.cloned.get('id')} is promoted on {most} of {len(config.members)} nodes: in "
                                  "Galera only promoted instances are members: the other nodes have no copy")
         told = [(one.value("wsrep_cluster_address"), one.parameters.get("wsrep_cluster_address", ("", ""))[1])]
         told += [(match[1], source.at(number)) for source, number, line in lines(config.own)
@@ -74,20 +74,20 @@ def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             strange = [name for name in named if name not in config.members]
             missing = [name for name in config.members if name not in named]
             if strange and len(strange) < len(named):
-                yield at(place, text=f"{one.id}: {', '.join(strange)} is no node of the cluster "
+                yield diagnostic_at(place, message=f"{one.id}: {', '.join(strange)} is no node of the cluster "
                                      f"({', '.join(config.members)}): who looks for a copy there never starts")
             elif missing and named and not strange:
-                yield at(place, text=f"{one.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent does "
+                yield diagnostic_at(place, message=f"{one.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent does "
                                      "not know where to begin after all were down")
 
 
-@cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", BY_LOSS)
+@cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
 def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases of which the one that is left has no majority."""
     helped = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", one.source.text) for one in config.files)
     for one in config.cib.resources if len(config.members) == 2 and not helped else ():
         if one.type == "galera" and one.cloned is not None and not is_true(one.parameters, "two_node_mode", False):
-            yield at(one.place, text=f"{one.id}: of two nodes the one that is left has no majority, and Galera takes "
+            yield diagnostic_at(one.place, message=f"{one.id}: of two nodes the one that is left has no majority, and Galera takes "
                                      "no writes there: it needs two_node_mode, or an arbitrator (garbd)")
 
 
@@ -103,7 +103,7 @@ def _upstream(line: str) -> dict[str, str]:
     return dict(re.findall(r"(\w+)\s*=\s*'*([^\s']+)", match[1])) if match else {}
 
 
-@cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", BY_LOSS)
+@cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", SHOWN_BY_POWER_LOSS)
 def follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that asks one node, not the address that is where the promoted one is, or that can't follow at all."""
     databases, there = replicated(config), floating(config.cib)
@@ -117,18 +117,18 @@ def follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             host = told.get("host", "")
             if host and there and host not in there and (host in own or network(host) in map(network, there)):
                 whose = "one node's own address" if host in own else "an address that nothing brings"
-                yield at(place, text=f"the replica follows {host}, {whose}: when another one is promoted, it follows "
+                yield diagnostic_at(place, message=f"the replica follows {host}, {whose}: when another one is promoted, it follows "
                                      f"nobody; {' or '.join(there)} moves along")
             if port and told.get("port", port[1]) != port[1]:
-                yield at(place, text=f"the replica asks port {told['port']}, and the database listens on {port[1]}: it "
+                yield diagnostic_at(place, message=f"the replica asks port {told['port']}, and the database listens on {port[1]}: it "
                                      "follows nobody")
             match = re.match(r"\s*(\w+)\s*=?\s*'?(\w+)'?\s*(?:#.*)?$", line)
             if match and match[2].lower() in off.get(match[1].lower(), ()):
-                yield at(place, text=f"{match[1]} is {match[2]}: no replica can follow, or be looked at; "
+                yield diagnostic_at(place, message=f"{match[1]} is {match[2]}: no replica can follow, or be looked at; "
                                      f"{databases[0].id} never has a second instance")
 
 
-@cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", BY_LOSS)
+@cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
 def called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that is called as another node: the agent gives the wrong one its score."""
     if not any(one.type == "pgsqlms" for one in replicated(config)):
@@ -138,18 +138,18 @@ def called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         told = _upstream(line)
         name, place = told.get("application_name", ""), source.at(number)
         if told and not name:
-            yield at(place, text="primary_conninfo has no application_name: PAF wants the node's name there, and does "
+            yield diagnostic_at(place, message="primary_conninfo has no application_name: PAF wants the node's name there, and does "
                                  "not start the database without")
         if name and (name not in config.members or name in seen):
-            yield at(place, *([seen[name]] if name in seen else []),
-                     text=f"the replica calls itself {name}, " + (
+            yield diagnostic_at(place, *([seen[name]] if name in seen else []),
+                     message=f"the replica calls itself {name}, " + (
                          "as another one does" if name in seen else f"and the nodes {' '.join(config.members)}")
                           + ": PAF looks for each node's name, and never promotes who has none")
         elif name:
             seen[name] = place
 
 
-@cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", BY_LOSS)
+@cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", SHOWN_BY_POWER_LOSS)
 def allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that may have less of something than the one that it follows."""
     seen: dict[str, dict[int, str]] = {}
@@ -160,17 +160,17 @@ def allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             seen.setdefault(match[1], {}).setdefault(int(match[2]), source.at(number))
     for word, told in seen.items():
         if len(told) > 1:
-            yield at(told[min(told)], told[max(told)],
-                     text=f"{word} is {min(told)} here and {max(told)} there: who has less does not start as a replica")
+            yield diagnostic_at(told[min(told)], told[max(told)],
+                     message=f"{word} is {min(told)} here and {max(told)} there: who has less does not start as a replica")
 
 
-@rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", BY_DEATH)
+@rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", SHOWN_BY_REAL_SERVER_LOSS)
 def not_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes that are told to be of different clusters."""
     told = {match[1]: source.at(number) for source, number, line in lines(config.own)
             if (match := re.match(r"""\s*wsrep[-_]cluster[-_]name\s*=\s*["']?([^"'\s#]+)""", line))}
     if len(told) > 1:
-        yield at(*told.values(), text=f"wsrep_cluster_name is {' and '.join(told)}: the nodes do not join each other")
+        yield diagnostic_at(*told.values(), message=f"wsrep_cluster_name is {' and '.join(told)}: the nodes do not join each other")
 
 
 @rule("galera-starts-alone", "MariaDB, Galera Cluster: wsrep_cluster_address", "all nodes lose their power, and one "
@@ -185,10 +185,10 @@ def alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for place, text in told if not agent else ():
         names = {name.partition(":")[0] for name in text.removeprefix("gcomm://").partition("?")[0].split(",") if name}
         if not names:
-            yield at(place, text=f"wsrep_cluster_address is {text}: a node that starts joins nobody, and begins a "
+            yield diagnostic_at(place, message=f"wsrep_cluster_address is {text}: a node that starts joins nobody, and begins a "
                                  "database of its own beside the others")
         elif len(names ^ servers) == 2 and len(names) == len(servers) > 2:
-            yield at(place, text=f"{' '.join(names - servers)} is no server of the proxy's, and "
+            yield diagnostic_at(place, message=f"{' '.join(names - servers)} is no server of the proxy's, and "
                                  f"{' '.join(servers - names)} is not asked for: a node that starts may find nobody")
 
 
@@ -200,7 +200,7 @@ def _is_one(config: SourceConfig) -> bool:
                for mount in mounted_folders(config))
 
 
-@rule("replicas-alike", "MySQL, Replication: server_id, auto_increment_offset", BY_LOSS)
+@rule("replicas-alike", "MySQL, Replication: server_id, auto_increment_offset", SHOWN_BY_POWER_LOSS)
 def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases that copy each other, and have one number."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
@@ -216,7 +216,7 @@ def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if name != one.node:
                 what = "neither takes the other's records" if word == "server_id" else \
                     "both give new records the same numbers"
-                yield at(one.source.at(number), there, text=f"{word} is {value} on {one.node} and on {name}: {what}")
+                yield diagnostic_at(one.source.at(number), there, message=f"{word} is {value} on {one.node} and on {name}: {what}")
     texts = {one.node: one for one in config.own if one.node and re.search(r"^\s*server[-_]id\s*=", one.source.text,
                                                                              re.MULTILINE)}
     logs = {name: re.search(r"^\s*log[-_]bin\b", one.source.text, re.MULTILINE) is not None
@@ -228,7 +228,7 @@ def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 "auto_increment_offset" in one.source.text.replace("-", "_") for one in texts.values())):
             number = next(number for number, line in enumerate(texts[name].source.text.splitlines(), 1)
                           if re.match(r"\s*server[-_]id", line))
-            yield at(texts[name].source.at(number), text=f"{name} has no log_bin: the others never get what is written "
+            yield diagnostic_at(texts[name].source.at(number), message=f"{name} has no log_bin: the others never get what is written "
                                                          "there")
 
 
@@ -242,7 +242,7 @@ def _told_mysql(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]]]:
     return {node: told for node, told in found.items() if "server_id" in told}
 
 
-@rule("replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", BY_LOSS)
+@rule("replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS)
 def number_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Databases that are all written to, and number their records as if they were alone."""
     servers = _told_mysql(config)
@@ -257,10 +257,10 @@ def number_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     begins = {node: told.get("auto_increment_offset", ("1", told["server_id"][1])) for node, told in servers.items()}
     short = {node: place for node, (value, place) in steps.items() if value.isdigit() and int(value) < len(servers)}
     if short:
-        yield at(*short.values(), text=f"{' and '.join(short)}: auto_increment_increment is less than {len(servers)}, "
+        yield diagnostic_at(*short.values(), message=f"{' and '.join(short)}: auto_increment_increment is less than {len(servers)}, "
                                        f"and {len(servers)} databases take writes: after a failover both have given "
                                        "new records the same numbers, and replication stops")
     elif len({value for value, _ in begins.values()}) == 1 and any("auto_increment_offset" not in told
                                                                    for told in servers.values()):
-        yield at(*(place for _, place in begins.values()), text="auto_increment_offset is 1 on all where it is not "
+        yield diagnostic_at(*(place for _, place in begins.values()), message="auto_increment_offset is 1 on all where it is not "
                                                                 "told: both give new records the same numbers")

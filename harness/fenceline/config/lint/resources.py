@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import LOCKS, SELDOM
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_KILL, BY_RETURN, BY_STANDBY, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_REJOIN, SHOWN_BY_STANDBY, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.scripts import least
 from fenceline.config.convert.advised import advised, looked_after
@@ -26,7 +26,7 @@ def _resources(config: SourceConfig) -> list[Primitive]:
     return config.cib.resources if config.cib else []
 
 
-@rule("no-monitor", "Pacemaker Explained, resource operations: monitor", BY_KILL)
+@rule("no-monitor", "Pacemaker Explained, resource operations: monitor", SHOWN_BY_KILL)
 def no_monitor(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource that is never looked at."""
     for one in _resources(config):
@@ -40,11 +40,11 @@ def no_monitor(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             what = f"its monitor is of the role {role}, which it never has" if role else \
                 "its monitor has no interval" if told else \
                 f"there is no operation {strange.name}" if strange else "it has no monitor"
-            yield at(told[0].place if told else strange.place if strange else one.place,
-                     text=f"{one.id}: {what}: nobody notices its death")
+            yield diagnostic_at(told[0].place if told else strange.place if strange else one.place,
+                     message=f"{one.id}: {what}: nobody notices its death")
 
 
-@cib_rule("promoted-not-monitored", "Pacemaker Explained, Monitoring Resources: each role has its own monitor", BY_KILL)
+@cib_rule("promoted-not-monitored", "Pacemaker Explained, Monitoring Resources: each role has its own monitor", SHOWN_BY_KILL)
 def promoted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor without a role is not of the promoted instance; two of one interval are one."""
     for one in _resources(config):
@@ -57,15 +57,15 @@ def promoted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 (op.interval, op.timeout) for op in told] in ([(10, 20)], [(60, 20)]):
             continue  # nobody wrote it: pcs adds it where it does not know the agent; theirs takes what the agent says
         if told and not mine:
-            yield at(told[0].place, text=f"{one.id}: no monitor of the promoted role: nobody notices the death of the "
+            yield diagnostic_at(told[0].place, message=f"{one.id}: no monitor of the promoted role: nobody notices the death of the "
                                          "instance that serves")
         elif mine and all(op.interval in others for op in mine):
-            yield at(mine[0].place, *(op.place for op in told if op not in mine and op.interval == mine[0].interval),
-                     text=f"{one.id}: both roles are looked at every {mine[0].interval:g} s: Pacemaker "
+            yield diagnostic_at(mine[0].place, *(op.place for op in told if op not in mine and op.interval == mine[0].interval),
+                     message=f"{one.id}: both roles are looked at every {mine[0].interval:g} s: Pacemaker "
                                          "takes one of two monitors of the same interval; they must differ")
 
 
-@rule("slow-monitor", "Pacemaker Explained, resource operations: interval", BY_KILL)
+@rule("slow-monitor", "Pacemaker Explained, resource operations: interval", SHOWN_BY_KILL)
 def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A monitor that comes later than the service may be away."""
     for one in _resources(config):
@@ -73,37 +73,37 @@ def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
         seldom = max(looked_after(one.kind, one.type).values())  # its agent's own advice is enough
         if told and min(op.interval for op in told) > max(budget, SELDOM.get(one.agent, seldom)):
             op = min(told, key=lambda op: op.interval)
-            yield at(op.place, text=f"{one.id}: monitor every {op.interval:g} s, budget {budget:g} s: its death is "
+            yield diagnostic_at(op.place, message=f"{one.id}: monitor every {op.interval:g} s, budget {budget:g} s: its death is "
                                     f"noticed after up to {op.interval:g} s")
 
 
-@rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", BY_KILL)
+@rule("ignored-failure", "Pacemaker Explained, resource operations: on-fail", SHOWN_BY_KILL)
 def ignored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A failure that is noticed, and nothing is done."""
     for one in _resources(config):
         for op in one.operations:
             if op.on_fail == "ignore" and op.name in ("monitor", "start", "stop", "promote", "demote"):
-                yield at(op.fails_at, text=f"{one.id}: {op.name} with on-fail=ignore: what fails is left as it is, and "
+                yield diagnostic_at(op.fails_at, message=f"{one.id}: {op.name} with on-fail=ignore: what fails is left as it is, and "
                                         "the rest goes on beside it")
             elif op.on_fail in ("block", "stop") and op.name in ("monitor", "start"):
                 what = "what died stays dead" if op.name == "monitor" else "what does not start on one node is tried " \
                                                                            "on no other"
-                yield at(op.fails_at, text=f"{one.id}: {op.name} with on-fail={op.on_fail}: {what} until somebody "
+                yield diagnostic_at(op.fails_at, message=f"{one.id}: {op.name} with on-fail={op.on_fail}: {what} until somebody "
                                            "cleans up")
 
 
 @rule("stop-blocks", "Pacemaker Explained, resource operations: on-fail of stop is fence where fencing is on",
-      BY_STANDBY)
+      SHOWN_BY_STANDBY)
 def stop_blocks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A stop that fails is not fenced."""
     for one in _resources(config):
         for op in one.ops("stop"):
             if op.on_fail == "block" and config.cib.is_on("stonith-enabled", True):
-                yield at(op.fails_at, text=f"{one.id}: stop with on-fail=block: when it fails, the service stays half "
+                yield diagnostic_at(op.fails_at, message=f"{one.id}: stop with on-fail=block: when it fails, the service stays half "
                                         "stopped where it is, and nobody is fenced for it")
 
 
-@rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", BY_STANDBY)
+@rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", SHOWN_BY_STANDBY)
 def short_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Less time than the agent advises. A unit is asked in no time, whatever systemd advises."""
     for one in _resources(config):
@@ -114,10 +114,10 @@ def short_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if short:
             told = dict.fromkeys(f"{op.name} has {op.timeout:g} s{'' if op.says_timeout else ' by default'} (the "
                                  f"advice is {time:g} s)" for op, time in short)
-            yield at(*(op.place for op, _ in short), text=f"{one.id} ({one.agent}): {', '.join(told)}")
+            yield diagnostic_at(*(op.place for op, _ in short), message=f"{one.id} ({one.agent}): {', '.join(told)}")
 
 
-@rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", BY_STANDBY)
+@rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", SHOWN_BY_STANDBY)
 def missing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """No start or stop is said, and the default is less than the agent advises."""
     told, place = config.cib.op_defaults.get("timeout", ("20", "")) if config.cib else ("20", "")
@@ -134,12 +134,12 @@ def missing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
                                 for action, time in missing)
             found.append((one.place, f"{one.id} ({one.agent}): {text}"))
     if place and found:  # one line is to blame
-        yield at(place, *(where for where, _ in found), text="; ".join(text for _, text in found))
+        yield diagnostic_at(place, *(where for where, _ in found), message="; ".join(text for _, text in found))
     else:
-        yield from (at(where, text=text) for where, text in found)
+        yield from (diagnostic_at(where, message=text) for where, text in found)
 
 
-@rule("threshold-without-expiry", "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout", BY_KILL)
+@rule("threshold-without-expiry", "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout", SHOWN_BY_KILL)
 def threshold(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Failures that are counted for ever: one day no node is left."""
     places: dict[str, list[str]] = {}
@@ -149,12 +149,12 @@ def threshold(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if 0 < points(value) < _NEVER and not expiry and "failure-timeout" not in misspelt(config):
             places.setdefault(place, []).append(one.id)
     for place, names in places.items():
-        yield at(place, text=f"migration-threshold without failure-timeout ({', '.join(names)}): failures are counted "
+        yield diagnostic_at(place, message=f"migration-threshold without failure-timeout ({', '.join(names)}): failures are counted "
                              "for ever; when each node has had its share, the service runs nowhere until somebody "
                              "cleans up")
 
 
-@rule("threshold-never-reached", "Pacemaker Explained, meta attributes: failure-timeout", BY_KILL)
+@rule("threshold-never-reached", "Pacemaker Explained, meta attributes: failure-timeout", SHOWN_BY_KILL)
 def never_reached(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A failure is forgotten before the next one can be noticed."""
     places: dict[str, list[str]] = {}
@@ -165,19 +165,19 @@ def never_reached(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if 1 < points(limit) < _NEVER and 0 < (seconds(value) or 0.0) <= every:
             places.setdefault(place, []).append(f"{one.id} (monitor every {every:g} s)")
     for place, names in places.items():
-        yield at(place, text=f"failure-timeout is not longer than the monitor's interval of {', '.join(names)}: each "
+        yield diagnostic_at(place, message=f"failure-timeout is not longer than the monitor's interval of {', '.join(names)}: each "
                              "failure is forgotten before the next one is seen, and migration-threshold is never "
                              "reached")
 
 
-@rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", BY_KILL)
+@rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", SHOWN_BY_KILL)
 def late(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A monitor that waits after the start."""
     for one in _resources(config):
         for op in (op for block in one.element.all("operations") for op in block.all("op")):
             wait = seconds(op.get("start-delay")) or 0.0
             if op.get("name") == "monitor" and wait > max(budget, 120.0) and one.type not in _HELPERS:
-                yield at(config.cib.at(op), text=f"{one.id}: start-delay of {wait:g} s: so long after each start no "
+                yield diagnostic_at(config.cib.at(op), message=f"{one.id}: start-delay of {wait:g} s: so long after each start no "
                                                    "monitor runs")
 
 
@@ -191,7 +191,7 @@ def tried_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
         if value.strip() == "0":  # unlike INFINITY, which a start that failed has reached
             never.setdefault(place, []).append(one.id)
     for place, names in never.items():
-        yield at(place, text=f"migration-threshold is 0 ({', '.join(names)}): no failure is ever too many: where a "
+        yield diagnostic_at(place, message=f"migration-threshold is 0 ({', '.join(names)}): no failure is ever too many: where a "
                              "start fails, it is tried again for ever, and never on another node")
     told = config.option("start-failure-is-fatal")
     if told is None or config.cib.is_on("start-failure-is-fatal", True):
@@ -199,11 +199,11 @@ def tried_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     names = [one.id for one in _resources(config) if not 0 < points(one.meta.get(
         "migration-threshold", ("0", ""))[0]) < _NEVER and one.id not in sum(never.values(), [])]
     if names:
-        yield at(told.place, text=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: "
+        yield diagnostic_at(told.place, message=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: "
                                   "where a start fails, it is tried again for ever, and never on another node")
 
 
-@cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", BY_RETURN)
+@cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", SHOWN_BY_REJOIN)
 def interleave(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that depends on another: the return of one node restarts it everywhere."""
     cib = config.cib
@@ -215,7 +215,7 @@ def interleave(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             # a single instance is started and stopped with what it needs, wherever others are
             alone = meta.get("clone-max", ("", ""))[0] == "1"
             if not alone and not is_true(meta, "interleave", False) and "interleave" not in misspelt(config):
-                yield at(cib.at(cib.clones[then]), text=(
+                yield diagnostic_at(cib.at(cib.clones[then]), message=(
                     f"the clone of {_inner(cib.clones[then])} has no interleave=true and comes after {first}: each "
                     f"instance waits for those of {first} on all nodes; when a node returns, it is stopped and started "
                     "on the others too"))
@@ -226,14 +226,14 @@ def _inner(clone: object) -> str:
                 clone.get("id"))
 
 
-@rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", BY_KILL)
+@rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL)
 def locks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DLM's death can't be mended but by fencing."""
     for one in _resources(config):
         if one.type in LOCKS and one.type != "lvmlockd":
             for op in one.ops("monitor"):
                 if op.on_fail in ("restart", "stop"):
-                    yield at(op.place, text=f"{one.id}: monitor with on-fail={op.on_fail}: the locks of a dlm that "
-                                            "died are let go by fencing its node only", remark=True)
+                    yield diagnostic_at(op.place, message=f"{one.id}: monitor with on-fail={op.on_fail}: the locks of a dlm that "
+                                            "died are let go by fencing its node only", is_note=True)
 
 

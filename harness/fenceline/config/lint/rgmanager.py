@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.cman import on_pacemaker
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.finding import BY_DARK, BY_KILL, BY_LOSS, BY_NOTHING, BY_SPLIT, FINDINGS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_COLD_START, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.oldgroups import as_groups
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.rhcs import resources_of
@@ -16,29 +16,29 @@ from fenceline.config.lint.devices import BMCS, is_pdu
 _LONGEST = 15  # characters of a cluster's name
 
 
-@rule("cman-refuses", "cluster.conf(5): name, nodeid", BY_NOTHING)
+@rule("cman-refuses", "cluster.conf(5): name, nodeid", SHOWN_BY_NOTHING)
 def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes of one number, one without, and a name that is too long."""
     source, root = config.cluster_conf or (None, None)
     if root and len(root.get("name")) > _LONGEST:
-        yield at(source.at(root.line), text=f"the name {root.get('name')} is longer than {_LONGEST} characters: "
+        yield diagnostic_at(source.at(root.line), message=f"the name {root.get('name')} is longer than {_LONGEST} characters: "
                                             "cman does not start")
     nodes = [one for one in root.walk() if one.tag == "clusternode"] if root else []
     for one in nodes:
         if not one.get("nodeid") and any(other.get("nodeid") for other in nodes):
-            yield at(source.at(one.line), text=f"{one.get('name')} has no nodeid: cman does not start there")
+            yield diagnostic_at(source.at(one.line), message=f"{one.get('name')} has no nodeid: cman does not start there")
     names: dict[str, Element] = {}
     for one in root.walk() if root else ():
         if one.tag == "clusternode" and names.setdefault(one.get("name"), one) is not one:
-            yield at(source.at(one.line), source.at(names[one.get("name")].line),
-                     text=f"two nodes are called {one.get('name')}: cman does not start")
+            yield diagnostic_at(source.at(one.line), source.at(names[one.get("name")].line),
+                     message=f"two nodes are called {one.get('name')}: cman does not start")
     seen: dict[str, Element] = {}
     for one in root.walk() if root else ():
         if one.tag == "clusternode" and one.get("nodeid"):
             first = seen.setdefault(one.get("nodeid"), one)
             if first is not one:
-                yield at(source.at(one.line), source.at(first.line),
-                         text=f"{one.get('name')} and {first.get('name')} have the same nodeid {one.get('nodeid')}: "
+                yield diagnostic_at(source.at(one.line), source.at(first.line),
+                         message=f"{one.get('name')} and {first.get('name')} have the same nodeid {one.get('nodeid')}: "
                               "cman does not start")
 
 
@@ -52,18 +52,18 @@ _OF_GROUPS = ("not-on-its-disk", "pages-elsewhere", "volume-group-at-boot", "ali
               "listens-at-another")
 
 
-@rule("cman-services", "Red Hat, Cluster Administration (RHEL 6), HA services; fence device: delay", BY_LOSS)
+@rule("cman-services", "Red Hat, Cluster Administration (RHEL 6), HA services; fence device: delay", SHOWN_BY_POWER_LOSS)
 def alike(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What two services have at once, and a delay for the node that nobody prefers."""
     if config.cluster_conf is not None and config.cib is None:
         made = on_pacemaker(config, Fates())
-        told = {place for one in FINDINGS["cman-wrong-bmc"](config, budget) for place in one.places}
+        told = {place for one in RULES["cman-wrong-bmc"](config, budget) for place in one.locations}
         for name in _ALIKE:
-            yield from (one for one in FINDINGS[name](made, budget) if name != "fences-another" or not told)
+            yield from (one for one in RULES[name](made, budget) if name != "fences-another" or not told)
         yield from _of_own_files(config, made, budget)
 
 
-@rule("heartbeat-services", "heartbeat's documentation: what a line starts is on the disk of that line", BY_LOSS)
+@rule("heartbeat-services", "heartbeat's documentation: what a line starts is on the disk of that line", SHOWN_BY_POWER_LOSS)
 def of_lines(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What the services' own files say, against the line of haresources that starts them."""
     if config.haresources and config.cib is None:
@@ -73,12 +73,12 @@ def of_lines(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
 def _of_own_files(config: SourceConfig, made: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What the rules about groups find in ``made``, the groups of ``original``; a folder that is only misspelt is
     told as that."""
-    misspelt = {place for one in FINDINGS["folder-misspelt"](config, budget) for place in one.places}
+    misspelt = {place for one in RULES["folder-misspelt"](config, budget) for place in one.locations}
     for name in _OF_GROUPS:
-        yield from (one for one in FINDINGS[name](made, budget) if not misspelt & set(one.places))
+        yield from (one for one in RULES[name](made, budget) if not misspelt & set(one.locations))
 
 
-@rule("cman-wrong-bmc", "fence_ipmilan(8), fence_ilo(8): a BMC switches the machine that it is in", BY_LOSS)
+@rule("cman-wrong-bmc", "fence_ipmilan(8), fence_ilo(8): a BMC switches the machine that it is in", SHOWN_BY_POWER_LOSS)
 def wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that is fenced by another one's BMC."""
     source, root = config.cluster_conf or (None, None)
@@ -99,12 +99,12 @@ def wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 # two devices of one address, or one device in two places
                 places = (one, first) if unit is its else (unit, its)
                 what = f"outlet {plug} of {one.get('name')}" if plug else f"BMC ({address})"
-                yield at(*(source.at(part.line) for part in places),
-                         text=f"{node.get('name')} and {name} are fenced by the same {what}: one of them is switched "
+                yield diagnostic_at(*(source.at(part.line) for part in places),
+                         message=f"{node.get('name')} and {name} are fenced by the same {what}: one of them is switched "
                               "in the place of the other")
 
 
-@rule("cman-unknown-resource", "Red Hat, Cluster Administration (RHEL 6), HA services: ref", BY_LOSS)
+@rule("cman-unknown-resource", "Red Hat, Cluster Administration (RHEL 6), HA services: ref", SHOWN_BY_POWER_LOSS)
 def unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that lacks what it names."""
     source, root = config.cluster_conf or (None, None)
@@ -113,12 +113,12 @@ def unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         for service in rm.all("service", "vm"):
             for one in service.walk():
                 if one.get("ref") and (one.tag, one.get("ref")) not in known:
-                    yield at(source.at(one.line),
-                             text=f"{service.get('name')}: there is no <{one.tag}> {one.get('ref')} among the "
+                    yield diagnostic_at(source.at(one.line),
+                             message=f"{service.get('name')}: there is no <{one.tag}> {one.get('ref')} among the "
                                   "resources: the service runs without it, or not at all")
 
 
-@rule("cman-no-multicast", "cluster.conf(5), multicast: addr", BY_SPLIT)
+@rule("cman-no-multicast", "cluster.conf(5), multicast: addr", SHOWN_BY_PARTITION)
 def multicast(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group that is one machine's address."""
     source, root = config.cluster_conf or (None, None)
@@ -126,25 +126,25 @@ def multicast(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = one.get("addr") if one.tag == "multicast" else one.get("mcast") if one.tag == "altname" else ""
         first = told.partition(".")[0]
         if first.isdigit() and not 224 <= int(first) <= 239:
-            yield at(source.at(one.line), text=f"{told} is no multicast address (224.0.0.0 to 239.255.255.255): the "
+            yield diagnostic_at(source.at(one.line), message=f"{told} is no multicast address (224.0.0.0 to 239.255.255.255): the "
                                                "nodes do not hear each other")
 
 
-@rule("cman-left-down", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", BY_KILL)
+@rule("cman-left-down", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", SHOWN_BY_KILL)
 def left_down(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that waits for a person."""
     source, root = config.cluster_conf or (None, None)
     for one in (one for rm in root.all("rm") for one in rm.all("service", "vm")) if root else ():
         if one.get("recovery") == "disable":
-            yield at(source.at(one.line), text=f"{one.get('name')}: recovery=disable: once it has failed it is "
+            yield diagnostic_at(source.at(one.line), message=f"{one.get('name')}: recovery=disable: once it has failed it is "
                                                "stopped, and stays so on every node")
         if one.get("autostart") in ("0", "no"):
-            yield at(source.at(one.line), remark=True,
-                     text=f"{one.get('name')}: autostart is off: after a start of the whole cluster somebody has to "
+            yield diagnostic_at(source.at(one.line), is_note=True,
+                     message=f"{one.get('name')}: autostart is off: after a start of the whole cluster somebody has to "
                           "start it")
 
 
-@rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", BY_LOSS)
+@rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", SHOWN_BY_POWER_LOSS)
 def incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that is defined nowhere, a second link that one node lacks."""
     source, root = config.cluster_conf or (None, None)
@@ -153,37 +153,37 @@ def incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for node in nodes:
         for one in (one for one in node.walk() if one.tag == "device"):
             if one.get("name") not in known:
-                yield at(source.at(one.line), text=f"{node.get('name')}: there is no fence device {one.get('name')} "
+                yield diagnostic_at(source.at(one.line), message=f"{node.get('name')}: there is no fence device {one.get('name')} "
                                                    f"(but {', '.join(sorted(known)) or 'none'}): this method always "
                                                    "fails")
             agent = next((unit.get("agent") for unit in root.walk() if unit.tag == "fencedevice"
                           and unit.get("name") == one.get("name")), "")
             if is_pdu(agent) and not any(one.get(word) for word in ("port", "plug", "nodename", "outlet")):
-                yield at(source.at(one.line), text=f"{node.get('name')}: {one.get('name')} ({agent}) is not told which "
+                yield diagnostic_at(source.at(one.line), message=f"{node.get('name')}: {one.get('name')} ({agent}) is not told which "
                                                    "outlet (port): this method always fails")
     for unit in (one for one in root.walk() if one.tag == "fencedevice") if root else ():
         if not unit.get("agent"):
-            yield at(source.at(unit.line), text=f"{unit.get('name')} has no agent: who is to be fenced by it never is")
+            yield diagnostic_at(source.at(unit.line), message=f"{unit.get('name')} has no agent: who is to be fenced by it never is")
     linked = [one for one in nodes if any(True for _ in one.all("altname"))]
     for one in nodes if linked else ():
         if one not in linked:
-            yield at(source.at(one.line), text=f"{one.get('name')} has no altname, and others have: a second link must "
+            yield diagnostic_at(source.at(one.line), message=f"{one.get('name')} has no altname, and others have: a second link must "
                                                "be on all nodes, and cman does not start")
 
 
-@rule("cman-fences-at-boot", "fenced(8): post_join_delay", BY_DARK)
+@rule("cman-fences-at-boot", "fenced(8): post_join_delay", SHOWN_BY_COLD_START)
 def at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who boots first shoots who boots a moment later."""
     source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root else ():
         wait = one.get("post_join_delay")
         if one.tag == "fence_daemon" and wait.isdigit() and int(wait) < 3:
-            yield at(source.at(one.line), text=f"post_join_delay is {wait} s: at a start of the whole cluster a node "
+            yield diagnostic_at(source.at(one.line), message=f"post_join_delay is {wait} s: at a start of the whole cluster a node "
                                                "that boots a little later is fenced; 20 s and more are usual")
 
 
 @rule("cman-listens-elsewhere", "Red Hat, Cluster Administration (RHEL 6), HA resource parameters: listen_address",
-      BY_LOSS)
+      SHOWN_BY_POWER_LOSS)
 def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A daemon that listens on the address of another service."""
     source, root = config.cluster_conf or (None, None)
@@ -196,5 +196,5 @@ def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for one in service.walk():
             address = one.get("listen_address")
             if address and mine and address not in mine and address != "0.0.0.0":
-                yield at(source.at(one.line), text=f"{one.get('name')}: listen_address {address} is not of this "
+                yield diagnostic_at(source.at(one.line), message=f"{one.get('name')}: listen_address {address} is not of this "
                                                    f"service ({', '.join(sorted(mine))}): it does not start")

@@ -6,7 +6,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.blocks import Directive
@@ -18,17 +18,17 @@ from fenceline.config.lint.keepalived import instances
 _ROUTES = re.compile(r"^\s*(?:Sync\s*\{|.*\b(?:MASQUERADE|SNAT|masquerade|snat to)\b)", re.MULTILINE)
 
 
-@rule("router-forwards-nothing", "ip(7): ip_forward", BY_LOSS)
+@rule("router-forwards-nothing", "ip(7): ip_forward", SHOWN_BY_POWER_LOSS)
 def forwards_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall that passes nothing on."""
     if config.keepalived and any(_ROUTES.search(one.source.text) for one in config.own):
         for source, number, line in lines(config.own):
             if re.match(r"\s*net[./]ipv4[./]ip_forward\s*=\s*0\b", line):
-                yield at(source.at(number), text="ip_forward is 0, and this is a router: it passes nothing on when it "
+                yield diagnostic_at(source.at(number), message="ip_forward is 0, and this is a router: it passes nothing on when it "
                                                  "has the addresses")
 
 
-@rule("connections-not-copied", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", BY_LOSS)
+@rule("connections-not-copied", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", SHOWN_BY_POWER_LOSS)
 def not_copied(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall that sends its table to itself, or to nobody."""
     told: list[dict[str, tuple[str, str]]] = []
@@ -44,15 +44,15 @@ def not_copied(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             mine, its = one.get(f"{family}_address"), one.get(f"{family}_destination_address")
             others = [other[f"{family}_address"] for other in told if other is not one and f"{family}_address" in other]
             if its and mine and its[0] == mine[0]:
-                yield at(its[1], mine[1], text=f"conntrackd sends to {its[0]}, which is its own address: the other "
+                yield diagnostic_at(its[1], mine[1], message=f"conntrackd sends to {its[0]}, which is its own address: the other "
                                                "firewall knows no connection, and all break in a failover")
             elif its and others and all(other[0] != its[0] for other in others) and len(told) == 2:
-                yield at(its[1], others[0][1], text=f"conntrackd sends to {its[0]}, and the other firewall is "
+                yield diagnostic_at(its[1], others[0][1], message=f"conntrackd sends to {its[0]}, and the other firewall is "
                                                     f"{others[0][0]}: it knows no connection, and all break in a "
                                                     "failover")
 
 
-@rule("route-leads-nowhere", "keepalived.conf(5): virtual_routes; ip-route(8): via", BY_LOSS)
+@rule("route-leads-nowhere", "keepalived.conf(5): virtual_routes; ip-route(8): via", SHOWN_BY_POWER_LOSS)
 def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way out by who is in none of the director's networks, or by the cluster itself."""
     moved = floating_anywhere(config)
@@ -64,14 +64,14 @@ def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for address in via if ipv4_network("".join(via)) else ():
                 near = [net for net in masked if network(str(net.network_address)) == network(address)]
                 if address in moved:
-                    yield at(one.at(told), text=f"{' '.join(told.words)}: {address} is the cluster's own address: "
+                    yield diagnostic_at(one.at(told), message=f"{' '.join(told.words)}: {address} is the cluster's own address: "
                                                 "nothing gets out by it")
                 elif near and not any(ipaddress.IPv4Address(address) in net for net in masked):
-                    yield at(one.at(told), text=f"{' '.join(told.words)}: {address} is not in {near[0]}, where the "
+                    yield diagnostic_at(one.at(told), message=f"{' '.join(told.words)}: {address} is not in {near[0]}, where the "
                                                 "director is: there is no such way, and nothing gets out")
 
 
-@rule("routes-differ", "keepalived.conf(5): virtual_routes, of each director", BY_LOSS)
+@rule("routes-differ", "keepalived.conf(5): virtual_routes, of each director", SHOWN_BY_POWER_LOSS)
 def routes_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way that is there with one director, and gone with the other. By whom it leads may be each one's own."""
     for name, told in instances(config).items():
@@ -79,8 +79,8 @@ def routes_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for one, mine in zip(told, ways, strict=True):
             if left := set().union(*ways) - mine.keys():
                 there = [place for other in ways for to, place in other.items() if to in left]
-                yield at(one.at("virtual_routes"), *there,
-                         text=f"{name}: no route to {', '.join(sorted(left))} here, and the others have one: after a "
+                yield diagnostic_at(one.at("virtual_routes"), *there,
+                         message=f"{name}: no route to {', '.join(sorted(left))} here, and the others have one: after a "
                               "failover nothing gets there")
 
 
@@ -94,7 +94,7 @@ def _destination(way: Directive) -> str:
     return "default" if target.endswith("/0") else re.sub(r"/(32|128)$", "", target)
 
 
-@rule("answers-go-past", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", BY_LOSS)
+@rule("answers-go-past", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", SHOWN_BY_POWER_LOSS)
 def go_past(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server behind NAT whose answers go by another way than the address that moves."""
     reals = {real.words[1] for one in config.keepalived for server in one.root.all("virtual_server")
@@ -107,6 +107,6 @@ def go_past(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         way = re.search(r"^\s*(?:GATEWAY\s*=|gateway\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         if address and way and address[1] in reals and way[1] not in inside:
             whose = "one director's own address" if way[1] in own_addresses(config) else "not the one that moves"
-            yield at(file.source.at(file.source.line_of(way.start(1))),
-                     text=f"the real server {address[1]} answers by {way[1]}, {whose} ({', '.join(sorted(inside))}): "
+            yield diagnostic_at(file.source.at(file.source.line_of(way.start(1))),
+                     message=f"the real server {address[1]} answers by {way[1]}, {whose} ({', '.join(sorted(inside))}): "
                           "after a failover no client gets its answers")

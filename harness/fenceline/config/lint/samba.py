@@ -6,7 +6,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, BY_SPLIT, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import InputFile
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import Ini, read_ini
@@ -57,7 +57,7 @@ def _is_ctdb(type_: str) -> bool:
     return type_.lower().removesuffix(".service") in ("ctdb", "ctdbd")
 
 
-@rule("samba-not-clustered", "smb.conf(5), clustering; Samba wiki, CTDB and Clustered Samba", BY_LOSS)
+@rule("samba-not-clustered", "smb.conf(5), clustering; Samba wiki, CTDB and Clustered Samba", SHOWN_BY_POWER_LOSS)
 def not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba on all nodes that do not know of each other's locks, or one that waits for a CTDB that is not there."""
     resources = config.cib.resources if config.cib else []
@@ -69,13 +69,13 @@ def not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         value, place = one.told.get(("global", "clustering"), ("no", one.heads["global"]))
         is_on = value.lower() in ("yes", "true", "1", "on")
         if shares and not is_on and not writes:
-            yield at(place, text="clustering is off, and the nodes share their files by CTDB: each Samba knows its own "
+            yield diagnostic_at(place, message="clustering is off, and the nodes share their files by CTDB: each Samba knows its own "
                                  "locks and users only: two clients write to one file")
         elif is_on and not shares and resources and any(re.search(r"smb|samba", part.type) for part in resources):
-            yield at(place, text="clustering is on, and nobody runs CTDB: smbd does not start without it")
+            yield diagnostic_at(place, message="clustering is on, and nobody runs CTDB: smbd does not start without it")
 
 
-@rule("samba-shut-in", "smb.conf(5): interfaces, bind interfaces only", BY_LOSS)
+@rule("samba-shut-in", "smb.conf(5): interfaces, bind interfaces only", SHOWN_BY_POWER_LOSS)
 def shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba that listens on the addresses of one node, and not on the one that moves."""
     there = floating_anywhere(config)
@@ -87,11 +87,11 @@ def shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             continue  # the name of a card: all that is on it
         own = {its.partition("/")[0] for its in entries} & own_addresses(config)
         if own or not any(_is_in(address, its) for address in there for its in entries):
-            yield at(place, text=f"Samba listens on {told} alone, and not on {', '.join(sorted(there))}, which moves: "
+            yield diagnostic_at(place, message=f"Samba listens on {told} alone, and not on {', '.join(sorted(there))}, which moves: "
                                  "after a failover nobody reaches it")
 
 
-@cib_rule("samba-started-twice", "ocf_heartbeat_CTDB(7): ctdb_manages_samba", BY_MOVE)
+@cib_rule("samba-started-twice", "ocf_heartbeat_CTDB(7): ctdb_manages_samba", SHOWN_BY_MOVE)
 def started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba is started by CTDB, and by the cluster: who stops one stops the other."""
     units = [one for one in config.cib.resources if re.fullmatch(r"smbd?|samba|nmbd?", one.type.removesuffix(
@@ -101,12 +101,12 @@ def started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told += [place for one in _of_ctdb(config) for (_, word), (value, place) in one.told.items()
              if word == "ctdb_manages_samba" and value.lower() in ("yes", "true", "1")]
     if units and told:
-        yield at(*told, *(one.place for one in units),
-                 text=f"CTDB starts Samba, and so does {units[0].id}: where one of them stops it, it is dead for the "
+        yield diagnostic_at(*told, *(one.place for one in units),
+                 message=f"CTDB starts Samba, and so does {units[0].id}: where one of them stops it, it is dead for the "
                       "other")
 
 
-@rule("ctdb-lock-missing", f"{_MAN}: recovery lock", BY_SPLIT)
+@rule("ctdb-lock-missing", f"{_MAN}: recovery lock", SHOWN_BY_PARTITION)
 def lock(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Without a lock that all nodes see, each half of a split goes on alone."""
     resources = config.cib.resources if config.cib else []
@@ -118,16 +118,16 @@ def lock(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = [one.told[key] for key in (("cluster", "recovery lock"), ("cluster", "cluster lock"),
                                           ("", "ctdb_recovery_lock")) if key in one.told and one.told[key][0]]
         if not told:
-            yield at(one.heads.get("cluster", one.file.source.at(1)),
-                     text="CTDB has no recovery lock: when the nodes don't see each other, each half recovers alone, "
+            yield diagnostic_at(one.heads.get("cluster", one.file.source.at(1)),
+                     message="CTDB has no recovery lock: when the nodes don't see each other, each half recovers alone, "
                           "and both write")
         for path, place in told[:1]:
             if path.startswith("/") and shared and not any(is_under(path, to) for to in shared):
-                yield at(place, text=f"the recovery lock {path} is on no file system that all nodes have "
+                yield diagnostic_at(place, message=f"the recovery lock {path} is on no file system that all nodes have "
                                      f"({', '.join(shared)}): each holds its own, and all are the first")
 
 
-@rule("ctdb-nodes", f"{_MAN}: nodes, the private address of each node, the same on all", BY_LOSS)
+@rule("ctdb-nodes", f"{_MAN}: nodes, the private address of each node, the same on all", SHOWN_BY_POWER_LOSS)
 def nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that CTDB looks for at another address, or not at all."""
     own = own_addresses(config)
@@ -136,16 +136,16 @@ def nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         strange = [(text, place) for text, place in lines if text not in own]
         for text, place in lines:
             if (first := seen.setdefault(text, place)) != place:
-                yield at(place, first, text=f"{text} is there twice: ctdbd does not start")
+                yield diagnostic_at(place, first, message=f"{text} is there twice: ctdbd does not start")
         if strange and len(strange) < len(lines):  # CTDB may have a network of its own
-            yield at(*(place for _, place in strange), text=f"{' '.join(text for text, _ in strange)} is no address of "
+            yield diagnostic_at(*(place for _, place in strange), message=f"{' '.join(text for text, _ in strange)} is no address of "
                      "a node: ctdbd does not find itself there, and does not start")
         elif own and not strange and len(seen) == len(lines) < len(config.members):
-            yield at(lines[-1][1], text=f"{len(lines)} nodes, and the cluster has {len(config.members)}: CTDB does "
+            yield diagnostic_at(lines[-1][1], message=f"{len(lines)} nodes, and the cluster has {len(config.members)}: CTDB does "
                                         "not start on who is not listed")
 
 
-@rule("ctdb-addresses", f"{_MAN}: public addresses are on no card before CTDB brings them", BY_LOSS)
+@rule("ctdb-addresses", f"{_MAN}: public addresses are on no card before CTDB brings them", SHOWN_BY_POWER_LOSS)
 def public(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Addresses for clients that a node has itself, that the cluster moves too, or that are in no network of theirs."""
     own, moved = own_addresses(config), floating_anywhere(config)
@@ -156,10 +156,10 @@ def public(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         cards: dict[str, list[tuple[str, str, str]]] = {}
         for address, bits, card, place in told:
             if (first := seen.setdefault(address, place)) != place:
-                yield at(place, first, text=f"{address} is there twice: an address for clients less than it seems")
+                yield diagnostic_at(place, first, message=f"{address} is there twice: an address for clients less than it seems")
             elif address in own or address in moved:
                 whose = "a node's own address" if address in own else "moved by the cluster, too"
-                yield at(place, text=f"{address} is {whose}: two nodes answer for it, and CTDB takes it off the card")
+                yield diagnostic_at(place, message=f"{address} is {whose}: two nodes answer for it, and CTDB takes it off the card")
             network = str(ipaddress.IPv4Network(f"{address}/{bits}", strict=False))
             cards.setdefault(card or "", []).append((address, network, place))
         for card, there in cards.items():
@@ -170,11 +170,11 @@ def public(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for address, network, place in there:
                 if networks.count(network) == 1 and len(set(networks)) == 2 and (known or len(there) > 2) \
                         and network not in known:
-                    yield at(place, text=f"{address} is in {network}, and the others of {card or 'the card'} in "
+                    yield diagnostic_at(place, message=f"{address} is in {network}, and the others of {card or 'the card'} in "
                                          f"{' '.join(sorted(set(networks) - {network}))}: nobody reaches it there")
 
 
-@rule("share-not-shared", "smb.conf(5), path; Samba wiki, CTDB and Clustered Samba", BY_LOSS)
+@rule("share-not-shared", "smb.conf(5), path; Samba wiki, CTDB and Clustered Samba", SHOWN_BY_POWER_LOSS)
 def share(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A share that is on each node's own disk, where the cluster has one for it."""
     resources = config.cib.resources if config.cib else []
@@ -184,5 +184,5 @@ def share(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for (section, word), (path, place) in one.told.items():
             if word in ("path", "directory") and section != "global" and path.startswith("/") and not any(
                     f"{path}/".startswith(f"{mount}/") for mount in mounts) and not _ITS_OWN.match(path):
-                yield at(place, text=f"[{section}]: {path} is on no file system of the cluster ({', '.join(mounts)}): "
+                yield diagnostic_at(place, message=f"[{section}]: {path} is on no file system of the cluster ({', '.join(mounts)}): "
                                      "after a failover clients find another folder, or none")

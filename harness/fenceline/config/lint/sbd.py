@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.adopt.fencetimes import is_sbd
-from fenceline.config.adopt.finding import BY_HANG, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 
@@ -24,7 +24,7 @@ def message_wait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if short:
         watchdog, wait = short[0][1]["watchdog"].value, short[0][1]["msgwait"].value
         places = [values[word].place for _, values in short for word in ("watchdog", "msgwait")]
-        yield at(*places, text=f"msgwait {wait} s is less than 2 x watchdog {watchdog} s: the survivor takes over "
+        yield diagnostic_at(*places, message=f"msgwait {wait} s is less than 2 x watchdog {watchdog} s: the survivor takes over "
                                f"{wait} s after the pill, while a node that can't read it is reset up to {watchdog} s "
                                "after it lost its disk")
 
@@ -39,7 +39,7 @@ def hasty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             "sbd_watchdog_timeout") if words]
     short = [(value, place) for value, place in told if 0 < (seconds(value) or 0.0) < _HASTY]
     if short:
-        yield at(*(place for _, place in short), text=f"the watchdog fires after {short[0][0]} s: a node whose disk is "
+        yield diagnostic_at(*(place for _, place in short), message=f"the watchdog fires after {short[0][0]} s: a node whose disk is "
                                                       "late for as long resets itself")
 
 
@@ -54,24 +54,24 @@ def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     lists = [(line, part) for line, words in lines for part in " ".join(words).split(";") if re.search(
         r"[,\s]/dev/", part.strip())]
     if lists:
-        yield at(told.at(lists[0][0]), text=f"{lists[0][1].strip()}: that is one disk's name, as semicolons separate "
+        yield diagnostic_at(told.at(lists[0][0]), message=f"{lists[0][1].strip()}: that is one disk's name, as semicolons separate "
                                             "them: sbd does not start")
     elif twice := sorted({one for one in found if found.count(one) > 1}):
-        yield at(told.at(lines[0][0]), text=f"{', '.join(twice)} is there twice: one disk that counts as two: when it "
+        yield diagnostic_at(told.at(lines[0][0]), message=f"{', '.join(twice)} is there twice: one disk that counts as two: when it "
                                             "is lost there is no majority")
     elif len(found) == 2:
-        yield at(told.at(lines[0][0]), text="two disks: when one is lost there is no majority; one or three")
+        yield diagnostic_at(told.at(lines[0][0]), message="two disks: when one is lost there is no majority; one or three")
     elif told is not None and not found and uses and config.is_two_node:
-        yield at(told.at(told.lines[0][0] if told.lines else 1),
-                 text="no disk, and two nodes without a quorum device: neither can know that it is the one to reset")
+        yield diagnostic_at(told.at(told.lines[0][0] if told.lines else 1),
+                 message="no disk, and two nodes without a quorum device: neither can know that it is the one to reset")
     for one in config.cib.resources if config.cib is not None else ():
         if (word := next((word for word in ("device", "path") if one.value(word) in found), "")):
-            yield at(told.at(lines[0][0]), one.parameters[word][1],
-                     text=f"{one.value(word)} is SBD's, and {one.id} has its data on it: each destroys what the other "
+            yield diagnostic_at(told.at(lines[0][0]), one.parameters[word][1],
+                     message=f"{one.value(word)} is SBD's, and {one.id} has its data on it: each destroys what the other "
                           "writes")
 
 
-@cib_rule("sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", BY_HANG)
+@cib_rule("sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", SHOWN_BY_HANG)
 def diskless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Without a disk a lost node is taken for reset after a time that must be longer than its watchdog's."""
     told, settings = config.option("stonith-watchdog-timeout"), config.sbd_settings
@@ -83,30 +83,30 @@ def diskless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     device = config.corosync.last("quorum", "device", "sync_timeout") if config.corosync else None
     patience = float(device.value) / 1000 if device and device.value.isdigit() else 30.0
     if config.has_device and watchdog <= patience and lines:
-        yield at(settings.at(lines[-1][0]), *([device.place] if device else []),
-                 text=f"SBD_WATCHDOG_TIMEOUT {watchdog:g} s is not longer than the {patience:g} s for which the quorum "
+        yield diagnostic_at(settings.at(lines[-1][0]), *([device.place] if device else []),
+                 message=f"SBD_WATCHDOG_TIMEOUT {watchdog:g} s is not longer than the {patience:g} s for which the quorum "
                       "device may think about a new membership (sync_timeout): nodes reset themselves meanwhile")
     if told is not None and 0 < wait <= watchdog:
-        yield at(told.place, *(settings.at(line) for line, _ in lines[-1:]),
-                 text=f"stonith-watchdog-timeout {wait:g} s is not longer than the watchdog's {watchdog:g} s: a lost "
+        yield diagnostic_at(told.place, *(settings.at(line) for line, _ in lines[-1:]),
+                 message=f"stonith-watchdog-timeout {wait:g} s is not longer than the watchdog's {watchdog:g} s: a lost "
                       "node is taken for reset before it is; twice as long is right")
     elif config.cib.has_watchdog and not wait:
-        yield at(told.place if told else config.cib.source.at(1),
-                 text="SBD without a disk, and no stonith-watchdog-timeout: nobody is fenced, and nothing recovered")
+        yield diagnostic_at(told.place if told else config.cib.source.at(1),
+                 message="SBD without a disk, and no stonith-watchdog-timeout: nobody is fenced, and nothing recovered")
 
 
-@cib_rule("sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", BY_HANG)
+@cib_rule("sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", SHOWN_BY_HANG)
 def not_running(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device that sends pills which nobody swallows."""
     told = config.option("have-watchdog")
     if told is not None and not config.cib.is_on("have-watchdog", True):
         wait = config.option("stonith-watchdog-timeout")
         if wait is not None and re.search(r"[1-9]", wait.value):
-            yield at(wait.place, told.place, text=f"stonith-watchdog-timeout is {wait.value}, and sbd does not run "
+            yield diagnostic_at(wait.place, told.place, message=f"stonith-watchdog-timeout is {wait.value}, and sbd does not run "
                                                   "(have-watchdog is false): Pacemaker ends itself on every node")
         for one in config.cib.devices:
             if is_sbd(one):
-                yield at(told.place, one.place, text=f"{one.id} sends pills, and have-watchdog is false: sbd does not "
+                yield diagnostic_at(told.place, one.place, message=f"{one.id} sends pills, and have-watchdog is false: sbd does not "
                                                      "run on the nodes, so that nobody swallows them")
 
 
@@ -119,24 +119,24 @@ def settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         strange = [one for one in re.split(_BETWEEN, " ".join(words)) if one and one not in prepared]
         # one disk may have several names; where others are called the same, this one has another
         if strange and len(strange) < len(prepared):
-            yield at(told.at(line), text=f"{', '.join(strange)}: sbd dump has no header of it (but of "
+            yield diagnostic_at(told.at(line), message=f"{', '.join(strange)}: sbd dump has no header of it (but of "
                                          f"{', '.join(sorted(prepared))}): sbd does not start, or has a disk less")
         moving = [one for one in re.split(_BETWEEN, " ".join(words))
                   if re.fullmatch(r"/dev/(sd[a-z]+|vd[a-z]+|dm-)\d*", one)]
         if moving:
-            yield at(told.at(line), text=f"{', '.join(moving)}: disks get such a name in the order in which they are "
+            yield diagnostic_at(told.at(line), message=f"{', '.join(moving)}: disks get such a name in the order in which they are "
                                          "found: after a start it may be another one; /dev/disk/by-id has one that "
                                          "stays")
         own = {one for one in re.split(_BETWEEN, " ".join(words)) if one}
         for device in config.cib.devices if config.cib else ():
             its = {one for one in re.split(r"[;,\s]+", device.value("sbd_device") or device.value("devices")) if one}
             if is_sbd(device) and its and own and its != own:
-                yield at(next(device.parameters[word][1] for word in ("sbd_device", "devices") if word in
+                yield diagnostic_at(next(device.parameters[word][1] for word in ("sbd_device", "devices") if word in
                               device.parameters), told.at(line),
-                         text=f"{device.id} writes to {' '.join(sorted(its))}, and the nodes read "
+                         message=f"{device.id} writes to {' '.join(sorted(its))}, and the nodes read "
                               f"{' '.join(sorted(own))}: nobody swallows the pill")
     for line, words in told.all("sbd_pacemaker") if told else ():
         if words and words[0].lower() in ("no", "false", "0", "off"):
-            yield at(told.at(line), text="SBD_PACEMAKER is off: the watchdog does not look at Pacemaker: a node that "
+            yield diagnostic_at(told.at(line), message="SBD_PACEMAKER is off: the watchdog does not look at Pacemaker: a node that "
                                          "lost its disk resets itself though it is whole, and one that lost its quorum "
                                          "goes on")

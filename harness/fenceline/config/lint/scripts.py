@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.finding import BY_LOSS, BY_RETURN, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.scripts import scripts
 
@@ -20,7 +20,7 @@ _IS_DOWN = re.compile(rf"(?:\[\[?\s+-[efrs]\s+\S*pid\S*\s+\]\]?|pgrep\b[^|&]*|pi
 _NOT_RUNNING = re.compile(rf"(?:OCF_NOT_RUNNING|-eq\s+7)\b.*(?:&&|;\s*then)\s*{_ENDS}")
 
 
-@cib_rule("agent-told-otherwise", "the agent's own metadata: its parameters", BY_LOSS)
+@cib_rule("agent-told-otherwise", "the agent's own metadata: its parameters", SHOWN_BY_POWER_LOSS)
 def told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A parameter that the agent does not know, or one that it must have."""
     for script in scripts(config):
@@ -33,10 +33,10 @@ def told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             what = [f"the agent knows no {', '.join(strange)} (but {', '.join(script.parameters)})"] if strange else []
             what += [f"it must be told {', '.join(missing)}, and is not: it does not start"] if missing else []
             if what:
-                yield at(*places, text=f"{one.id}: {'; '.join(what)}")
+                yield diagnostic_at(*places, message=f"{one.id}: {'; '.join(what)}")
 
 
-@cib_rule("agent-answers-wrong", _OCF_SAYS, BY_RETURN)
+@cib_rule("agent-answers-wrong", _OCF_SAYS, SHOWN_BY_REJOIN)
 def answers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is stopped is called failed by its monitor, or by its stop."""
     for script in scripts(config):
@@ -47,16 +47,16 @@ def answers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             first = script.file.source.line_of(match.start(2))
             for number, line in enumerate(match[2].splitlines(), first):
                 if looks and _IS_DOWN.search(line):
-                    yield at(script.file.source.at(number), text=(
+                    yield diagnostic_at(script.file.source.at(number), message=(
                         f"{match[1]}: where {users[0]} is stopped it must answer OCF_NOT_RUNNING (7): on a node that "
                         "joins, the service is taken for failed, not for stopped"))
                 elif stops and (_IS_DOWN.search(line) or _NOT_RUNNING.search(line)):
-                    yield at(script.file.source.at(number), text=(
+                    yield diagnostic_at(script.file.source.at(number), message=(
                         f"{match[1]}: to stop what is stopped already must succeed: Pacemaker takes it for a failed "
                         f"stop of {users[0]}, and fences the node"))
 
 
-@cib_rule("unit-not-there", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", BY_LOSS)
+@cib_rule("unit-not-there", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS)
 def units(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A unit whose file was handed over, and is called otherwise where it is used."""
     files = {file.base: file for file in config.own
@@ -71,14 +71,14 @@ def units(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for name, one in used.items():
         near = get_close_matches(name, files.keys() - used.keys() - starts.keys(), 1, 0.85) if name not in files else []
         if near:
-            yield at(one.place, text=f"{one.id}: there is no unit {name}, but {near[0]}: it never starts")
+            yield diagnostic_at(one.place, message=f"{one.id}: there is no unit {name}, but {near[0]}: it never starts")
     for name, (timer, place) in starts.items():
         near = get_close_matches(name, files, 1, 0.85) if name not in files else []
         if near:
-            yield at(place, text=f"{timer} starts {name}, and the unit is {near[0]}: nothing happens at its hours")
+            yield diagnostic_at(place, message=f"{timer} starts {name}, and the unit is {near[0]}: nothing happens at its hours")
 
 
-@cib_rule("agent-not-there", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", BY_LOSS)
+@cib_rule("agent-not-there", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", SHOWN_BY_POWER_LOSS)
 def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that nobody runs, beside a resource whose agent is nearly called so."""
     cib = config.cib
@@ -87,5 +87,5 @@ def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         name = f"{one.provider}:{one.type}"
         near = get_close_matches(name, there, 1, 0.85) if one.kind == "ocf" and name not in there else []
         if near and not any(there[near[0]].runs(other) for other in cib.resources):
-            yield at(one.place, text=f"{one.id}: there is no agent ocf:{name}, but ocf:{near[0]} "
+            yield diagnostic_at(one.place, message=f"{one.id}: there is no agent ocf:{name}, but ocf:{near[0]} "
                                      f"({there[near[0]].file.name}): it never starts")

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_MOVE, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import is_true, points
 
 
-@cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", BY_MOVE)
+@cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", SHOWN_BY_MOVE)
 def binds_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A set without an order is bound to the sets beside it, and there is none: ``colocation c inf: ( a b )``."""
     cib = config.cib
@@ -21,5 +21,5 @@ def binds_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             continue
         what = ("each may start before the others" if one.tag == "rsc_order" else "they may be on different nodes"
                 if points(one.get("score", "0")) > 0 else "they may be on one node")
-        yield at(cib.at(one), text=f"{one.get('id')}: {' and '.join(names)} are in a set that is not sequential (crm: "
+        yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: {' and '.join(names)} are in a set that is not sequential (crm: "
                                    f"in brackets), and there is no other: that binds none of them, and {what}")

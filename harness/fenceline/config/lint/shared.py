@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.advice import ADDRESSES, CLUSTER_FILESYSTEMS
 from fenceline.config.adopt.cibview import Cib, Primitive, short_name
-from fenceline.config.adopt.finding import BY_LOSS, BY_MOVE, BY_RETURN, Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig, nodes_of
 from fenceline.config.adopt.placing import allowed, is_left, lets_nobody
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
@@ -30,7 +30,7 @@ def _may_part(cib: Cib, one: Primitive, other: Primitive) -> bool:
 
 
 @cib_rule("disk-mounted-twice", "mount(8); Red Hat, Configuring GFS2: a local file system is mounted by one node",
-          BY_RETURN)
+          SHOWN_BY_REJOIN)
 def mounted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is not a cluster's, on several nodes at once."""
     cib = config.cib
@@ -41,14 +41,14 @@ def mounted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         meta = cib.meta_of(one.cloned) if one.cloned is not None else {}
         if one.cloned is not None and meta.get("clone-max", ("", ""))[0] != "1" and not local and not cib.is_promotable(
                 one.cloned.get("id")):
-            yield at(one.place, cib.at(one.cloned), one.parameters["fstype"][1],
-                     text=f"{one.id}: {one.value('fstype')} on {one.value('device')} is mounted by all nodes at once: "
+            yield diagnostic_at(one.place, cib.at(one.cloned), one.parameters["fstype"][1],
+                     message=f"{one.id}: {one.value('fstype')} on {one.value('device')} is mounted by all nodes at once: "
                           "it is no cluster's file system, and is destroyed")
     for one in cib.resources:
         if one.type == "LVM-activate" and one.value("vg_access_mode") == "lvmlockd" and one.cloned is not None and (
                 one.value("activation_mode", "exclusive") != "shared"):
-            yield at(one.parameters.get("activation_mode", one.parameters["vg_access_mode"])[1], cib.at(one.cloned),
-                     text=f"{one.id}: activated for one node alone (activation_mode), and cloned: the second node "
+            yield diagnostic_at(one.parameters.get("activation_mode", one.parameters["vg_access_mode"])[1], cib.at(one.cloned),
+                     message=f"{one.id}: activated for one node alone (activation_mode), and cloned: the second node "
                           "can't have it")
     for index, one in enumerate(mounts):
         for other in mounts[:index]:
@@ -56,17 +56,17 @@ def mounted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     one.cloned is other.cloned is None):
                 continue
             if one.unit == other.unit and one.value("directory") != other.value("directory"):
-                yield at(one.parameters["device"][1], other.parameters["device"][1],
-                         text=f"{one.id} and {other.id} mount {one.value('device')}: {one.value('directory')} and "
+                yield diagnostic_at(one.parameters["device"][1], other.parameters["device"][1],
+                         message=f"{one.id} and {other.id} mount {one.value('device')}: {one.value('directory')} and "
                               f"{other.value('directory')} are one folder, and what should be in one of them is not "
                               "there")
             elif _may_part(cib, one, other):
-                yield at(one.parameters["device"][1], other.parameters["device"][1],
-                         text=f"{one.id} and {other.id} mount {one.value('device')}, and may be on different nodes: it "
+                yield diagnostic_at(one.parameters["device"][1], other.parameters["device"][1],
+                         message=f"{one.id} and {other.id} mount {one.value('device')}, and may be on different nodes: it "
                               "is destroyed")
 
 
-@cib_rule("address-twice", "ocf_heartbeat_IPaddr2(7): ip", BY_LOSS)
+@cib_rule("address-twice", "ocf_heartbeat_IPaddr2(7): ip", SHOWN_BY_POWER_LOSS)
 def address_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources for one address."""
     seen: dict[str, Primitive] = {}
@@ -74,27 +74,27 @@ def address_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
            for address in (part.value for part in node.body or () if part.name.startswith("ring"))}
     for one in config.cib.resources:
         if one.type in ADDRESSES and one.value("ip") in own:
-            yield at(one.parameters["ip"][1], config.corosync.at(own[one.value("ip")]),
-                     text=f"{one.id}: {one.value('ip')} is a node's own address: both have it when the service is "
+            yield diagnostic_at(one.parameters["ip"][1], config.corosync.at(own[one.value("ip")]),
+                     message=f"{one.id}: {one.value('ip')} is a node's own address: both have it when the service is "
                           "elsewhere")
         if one.type == "IPaddr2" and one.cloned is not None and one.value("nic")[:2] != "lo" and not is_true(
                 config.cib.meta_of(one.cloned), "globally-unique", False) and not config.cib.is_promotable(
                 one.cloned.get("id")) and config.cib.meta_of(one.cloned).get("clone-max", ("", ""))[0] != "1":
-            yield at(config.cib.at(one.cloned), text=f"{one.id} is in a clone that is not globally unique: all nodes "
+            yield diagnostic_at(config.cib.at(one.cloned), message=f"{one.id} is in a clone that is not globally unique: all nodes "
                                                        f"have the address {one.value('ip')} at once")
         address = one.value("ip").split("/")[0]
         if one.type in ADDRESSES and address and one.cloned is None and one.value("nic") != "lo":
             if address in seen and _may_part(config.cib, one, seen[address]):
-                yield at(one.parameters["ip"][1], seen[address].parameters["ip"][1],
-                         text=f"{one.id} and {seen[address].id} have the address {address}: two nodes answer for it")
+                yield diagnostic_at(one.parameters["ip"][1], seen[address].parameters["ip"][1],
+                         message=f"{one.id} and {seen[address].id} have the address {address}: two nodes answer for it")
             elif address in seen and one.unit == seen[address].unit:
-                yield at(one.parameters["ip"][1], seen[address].parameters["ip"][1],
-                         text=f"{one.id} and {seen[address].id} have the address {address}: what the second one was "
+                yield diagnostic_at(one.parameters["ip"][1], seen[address].parameters["ip"][1],
+                         message=f"{one.id} and {seen[address].id} have the address {address}: what the second one was "
                               "for is not there")
             seen.setdefault(address, one)
 
 
-@cib_rule("drbd-clone", "ocf_linbit_drbd(7): notify, master-max and allow-two-primaries", BY_RETURN)
+@cib_rule("drbd-clone", "ocf_linbit_drbd(7): notify, master-max and allow-two-primaries", SHOWN_BY_REJOIN)
 def drbd_clone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What DRBD's agent refuses, or what lets both nodes mount what is for one."""
     cib = config.cib
@@ -102,36 +102,36 @@ def drbd_clone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if one.agent != "ocf:linbit:drbd":
             continue
         if one.cloned is None or not cib.is_promotable(one.cloned.get("id")):
-            yield at(one.place, text=f"{one.id}: it is in no clone that can be promoted: no node is ever primary")
+            yield diagnostic_at(one.place, message=f"{one.id}: it is in no clone that can be promoted: no node is ever primary")
             continue
         meta = {name.replace("_", "-"): told for name, told in (one.meta | cib.meta_of(one.cloned)).items()}
         if not is_true(meta, "notify", False) and not is_true(one.parameters, "ignore_missing_notifications", False):
-            yield at(cib.at(one.cloned), text=f"{one.cloned.get('id')} has no notify=true: DRBD's agent refuses to "
+            yield diagnostic_at(cib.at(one.cloned), message=f"{one.cloned.get('id')} has no notify=true: DRBD's agent refuses to "
                                               "start so")
         for word, wanted in (("clone-node-max", "1"), ("promoted-node-max", "1"), ("master-node-max", "1")):
             if meta.get(word, (wanted, ""))[0] != wanted:
-                yield at(meta[word][1], text=f"{one.cloned.get('id')}: {word} is {meta[word][0]}, and a node has one "
+                yield diagnostic_at(meta[word][1], message=f"{one.cloned.get('id')}: {word} is {meta[word][0]}, and a node has one "
                                              "replica, which is promoted or not: DRBD's agent refuses it")
         for mirror in mirrors(config):
             copies = [word for on in mirror.block.all("on") if on.body is not None for word in on.words[1:]]
             run = meta.get("clone-max", ("", ""))
             if mirror.block.words[1] == one.value("drbd_resource") and run[0].isdigit() and 1 < int(run[0]) < len(
                     {short_name(name) for name in copies} & {short_name(name) for name in config.members}):
-                yield at(run[1], mirror.file.at(mirror.block),
-                         text=f"{one.cloned.get('id')} runs on {run[0]} nodes, and {mirror.block.value} has replicas "
+                yield diagnostic_at(run[1], mirror.file.at(mirror.block),
+                         message=f"{one.cloned.get('id')} runs on {run[0]} nodes, and {mirror.block.value} has replicas "
                               f"on {len(copies)}: one of them is never connected")
         most = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
         types = {mount.value("fstype").lower() for mount in cib.resources if mount.type == "Filesystem"
                  and re.match(r"/dev/drbd", mount.value("device")) and _is_on(cib, mount, one)}
         if most[0] not in ("0", "1") and types and not types & set(CLUSTER_FILESYSTEMS):
-            yield at(most[1], text=f"{one.cloned.get('id')} is promoted on {most[0]} nodes, and has "
+            yield diagnostic_at(most[1], message=f"{one.cloned.get('id')} is promoted on {most[0]} nodes, and has "
                                    f"{', '.join(sorted(types))} on it, which is no cluster's file system")
         elif most[0] not in ("0", "1"):
             for mirror in mirrors(config):
                 told = mirror.all(("net",), "allow-two-primaries")
                 if mirror.block.words[1] == one.value("drbd_resource") and (
                         not told or told[-1][1].value.lower() == "no"):
-                    yield at(most[1], mirror.file.at(told[-1][1] if told else mirror.block), text=(
+                    yield diagnostic_at(most[1], mirror.file.at(told[-1][1] if told else mirror.block), message=(
                         f"{one.cloned.get('id')} is promoted on {most[0]} nodes, and {mirror.block.value} has no "
                         "allow-two-primaries: DRBD refuses the second one"))
 
@@ -143,13 +143,13 @@ def _is_on(cib: Cib, mount: Primitive, mirror: Primitive) -> bool:
                                    for told in cib.constraints("rsc_colocation", "rsc_order"))
 
 
-@cib_rule("no-other-node", "Pacemaker Explained, location constraints", BY_LOSS)
+@cib_rule("no-other-node", "Pacemaker Explained, location constraints", SHOWN_BY_POWER_LOSS)
 def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that only one node may run, or be promoted on, though nobody forgot a ban there. Each node with one of
     its own kind is meant so."""
     cib = config.cib
     if lets_nobody(config):
-        yield at(config.option("symmetric-cluster").place, text="symmetric-cluster is off, and no location lets "
+        yield diagnostic_at(config.option("symmetric-cluster").place, message="symmetric-cluster is off, and no location lets "
                                                                   "anything run anywhere: nothing starts")
         return
     for name, clone in cib.clones.items():
@@ -159,7 +159,7 @@ def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             one.is_stacked and one.block.value in {part.value("drbd_resource") for part in cib.units.get(name, ())}
             for one in mirrors(config))
         if most[0] == "1" and cib.is_promotable(name) and len(config.members) > 1 and not is_stacked:
-            yield at(most[1], text=f"{name} has one instance (clone-max=1): there is no other one to be promoted when "
+            yield diagnostic_at(most[1], message=f"{name} has one instance (clone-max=1): there is no other one to be promoted when "
                                    "that is lost")
         needed = {mine for one in cib.constraints("rsc_colocation") for mine, its in cib.ties(one)
                   if its == name != mine}
@@ -167,7 +167,7 @@ def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         # one instance for one other is as good as no clone
         if is_storage(cib, name) and not cib.is_promotable(name) and most[0].isdigit() and int(most[0]) < len(
                 where) and (len(needed) > 1 or (needed and most[0] != "1")):
-            yield at(most[1], text=f"{name} has clone-max={most[0]}, and {len(where)} nodes may have it: "
+            yield diagnostic_at(most[1], message=f"{name} has clone-max={most[0]}, and {len(where)} nodes may have it: "
                                    f"{', '.join(sorted(needed))} can't go to the others")
     units = dict.fromkeys(one.unit for one in cib.resources if not one.is_remote and (
         one.cloned is None or cib.is_promotable(one.unit)))
@@ -180,8 +180,8 @@ def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         where = allowed(config, names, promoted=True)
         told = [one for one in cib.constraints("rsc_location") if cib.located(one) & names]
         if not where and not cib.remotes and not any(map(is_left, told)):
-            yield at(*(map(cib.at, told) if told else [cib.units[unit][0].place]),
-                     text=f"no node may run {unit}: " + ("it is banned from all" if told else
+            yield diagnostic_at(*(map(cib.at, told) if told else [cib.units[unit][0].place]),
+                     message=f"no node may run {unit}: " + ("it is banned from all" if told else
                                                         "symmetric-cluster is off, and no location lets it"))
         elif len(where) == 1 and len(config.members) > 1 and told and not any(map(is_left, told)):
             # where only some may run it, no line says who may not
@@ -193,7 +193,7 @@ def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             how = "be promoted to run" if unit in cib.clones else "run"
             mild = next((one.get("score") for one in told if -INFINITY < points(one.get("score", "0")) < 0), "")
             why = f": any score below 0 keeps it away, {mild} too" if mild else ""
-            yield at(*(cib.at(one) for one in told), text=f"only {node} may {how} {unit}{why}: when it is lost, {unit} "
+            yield diagnostic_at(*(cib.at(one) for one in told), message=f"only {node} may {how} {unit}{why}: when it is lost, {unit} "
                                                           "serves nowhere")
 
 
@@ -202,7 +202,7 @@ def _keeps_off(location: Element) -> bool:
     return any(points(one.get("score", "0")) < 0 for one in (location, *location.all("rule")))
 
 
-@cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once a node", BY_MOVE)
+@cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once a node", SHOWN_BY_MOVE)
 def unit_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One unit in two services: when both are on one node, who stops stops the other, too."""
     seen: dict[str, Primitive] = {}
@@ -213,5 +213,5 @@ def unit_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         apart_ = any({one.unit, first.unit} == set(pair) for told in config.cib.constraints("rsc_colocation")
                      if points(told.get("score", "INFINITY")) <= -INFINITY for pair in config.cib.ties(told))
         if first is not one and not apart_:
-            yield at(one.place, first.place, text=f"{one.id} and {first.id} are the same unit {one.type}: where both "
+            yield diagnostic_at(one.place, first.place, message=f"{one.id} and {first.id} are the same unit {one.type}: where both "
                                                   "are on one node, to stop one of them stops the other")

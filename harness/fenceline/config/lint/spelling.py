@@ -8,7 +8,7 @@ from difflib import get_close_matches
 
 from fenceline.config.adopt.agentwords import PARAMETERS
 from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.finding import Diagnostic, at, cib_rule
+from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.cibvalues import BOOLEANS, Settings
 from fenceline.model.pacemakerwords import META, PROPERTIES, SAID_BY
@@ -119,15 +119,15 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         name = f"{whose}: " if whose else ""
         for word, (value, place) in told.items():
             if (right := meant(word, known)) and right not in told:
-                yield at(place, text=f"{name}there is no {word}, but {right}: it is ignored, and the default holds")
+                yield diagnostic_at(place, message=f"{name}there is no {word}, but {right}: it is ignored, and the default holds")
             there = next((where for mine, other, where in _ELSEWHERE if known is _KNOWN[mine] and word in _KNOWN[
                 other] and word not in known), "")
             if there:
-                yield at(place, text=f"{name}{word} is one of {there}: here it is ignored, and the default holds")
+                yield diagnostic_at(place, message=f"{name}{word} is one of {there}: here it is ignored, and the default holds")
             wanted = BOOLEANS if word in _KNOWN["booleans"] else VALUES.get(word, ())
             is_ours = known in (_KNOWN["properties"], _KNOWN["meta"], _KNOWN["LVM-activate"])
             if is_ours and wanted and value and value[0] != "#" and value.lower() not in wanted:
-                yield at(place, text=f"{name}{word} is {value}, which is none of {', '.join(wanted)}: it is ignored, "
+                yield diagnostic_at(place, message=f"{name}{word} is {value}, which is none of {', '.join(wanted)}: it is ignored, "
                                      "and the default holds")
     cib = config.cib
     for one in (one for block in cib.original.all("resources") for one in block.walk()):
@@ -135,5 +135,5 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         found = {word: place for word, (_, place) in cib.settings(one, "instance_attributes").items()
                  if word in _KNOWN["meta"] and ("-" in word or one.tag != "primitive")}
         if found:
-            yield at(*found.values(), text=f"{one.get('id')}: {', '.join(found)}: meta attributes among the parameters "
+            yield diagnostic_at(*found.values(), message=f"{one.get('id')}: {', '.join(found)}: meta attributes among the parameters "
                                            "(params), where Pacemaker does not read them")

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from fenceline.config.adopt.advice import CLUSTER_FILESYSTEMS
 from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.finding import BY_LOSS, BY_REPLICATION, BY_RETURN, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import lines
 from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
@@ -94,7 +94,7 @@ def _uses_drbd(config: SourceConfig) -> bool:
 
 
 @rule("drbd-not-fenced", "drbd.conf(5), fencing and fence-peer; DRBD user's guide, Using resource-level fencing",
-      BY_REPLICATION)
+      SHOWN_BY_REPLICATION_LOSS)
 def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A peer that does not know that it is outdated is promoted."""
     for one in mirrors(config) if _uses_drbd(config) else ():
@@ -113,13 +113,13 @@ def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         missing = " and ".join(what for what, there in (
             ("no fence-peer handler", handlers), ("no fencing policy (dont-care)", policy not in ("", "dont-care")))
             if not there)
-        yield at(*(file.at(inner) for file, inner in (*off, *places)),
-                 text=f"{one.block.value}: {f'quorum is {off[0][1].value}, ' if off else ''}{missing}: when the "
+        yield diagnostic_at(*(file.at(inner) for file, inner in (*off, *places)),
+                 message=f"{one.block.value}: {f'quorum is {off[0][1].value}, ' if off else ''}{missing}: when the "
                       "replication is lost, nobody marks the peer as outdated, and it may be promoted: acknowledged "
                       "records are lost, and the two diverge")
 
 
-@rule("dopd-missing", "DRBD user's guide 8.3, Using dopd: respawn and apiauth in ha.cf", BY_REPLICATION)
+@rule("dopd-missing", "DRBD user's guide 8.3, Using dopd: respawn and apiauth in ha.cf", SHOWN_BY_REPLICATION_LOSS)
 def without_dopd(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A handler that asks a daemon which nobody starts."""
     asks = list(dict.fromkeys(file.at(told) for one in mirrors(config) for file, told in one.all(
@@ -127,10 +127,10 @@ def without_dopd(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     beats = [one for one in config.files if one.kind == "ha.cf"]
     if asks and not any(re.search(r"^\s*respawn\s.*\bdopd\b", one.source.text, re.MULTILINE) for one in beats):
         why = "and no ha.cf starts it (respawn)" if beats else "which belongs to heartbeat, and there is none"
-        yield at(*asks, text=f"drbd-peer-outdater asks dopd, {why}: the peer is never marked as outdated")
+        yield diagnostic_at(*asks, message=f"drbd-peer-outdater asks dopd, {why}: the peer is never marked as outdated")
 
 
-@rule("drbd-hosts", "drbd.conf(5): on HOST, as uname -n says; address", BY_LOSS)
+@rule("drbd-hosts", "drbd.conf(5): on HOST, as uname -n says; address", SHOWN_BY_POWER_LOSS)
 def hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that DRBD does not find on one of two nodes, or that is at the other's address."""
     members = {short_name(name) for name in config.members}
@@ -140,18 +140,18 @@ def hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if len(members) == len(sections) > 1 and names & members and members - names and not misspelt(config):
             strange = next((on for on in sections if short_name(on.value) not in members), sections[-1])
             what = "is there twice" if short_name(strange.value) in members else "is no node of the cluster"
-            yield at(one.file.at(strange), text=f"{one.block.value}: {strange.value} {what}, and "
+            yield diagnostic_at(one.file.at(strange), message=f"{one.block.value}: {strange.value} {what}, and "
                                                 f"{' '.join(members - names)} has no section: DRBD does not start "
                                                 "there")
         exact = {name for name in config.members if config.ha_cf}
         for on in sections:
             if exact and on.value not in exact and short_name(on.value) in members:
-                yield at(one.file.at(on), text=f"{one.block.value}: DRBD knows {on.value} by what uname -n says, "
+                yield diagnostic_at(one.file.at(on), message=f"{one.block.value}: DRBD knows {on.value} by what uname -n says, "
                                                f"and heartbeat by {' '.join(sorted(exact))}: it does not start there")
         told = [address for on in sections if (address := on.last("address"))]
         itself = [address for address in told if address.words[-1].startswith("127.")]
         if len(itself) < len(told):  # all of them: a tunnel
-            yield from (at(one.file.at(address), text=f"{one.block.value}: {address.words[-1]} is each node's own: the "
+            yield from (diagnostic_at(one.file.at(address), message=f"{one.block.value}: {address.words[-1]} is each node's own: the "
                                                       "two never connect") for address in itself)
         seen: dict[str, Directive] = {}
         for on in sections:
@@ -160,11 +160,11 @@ def hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 continue
             first = seen.setdefault(" ".join(address.words), address)
             if first is not address:
-                yield at(one.file.at(address), one.file.at(first),
-                         text=f"{one.block.value}: both nodes have the address {address.words[-1]}: they never connect")
+                yield diagnostic_at(one.file.at(address), one.file.at(first),
+                         message=f"{one.block.value}: both nodes have the address {address.words[-1]}: they never connect")
 
 
-@rule("drbd-unknown", "drbd.conf(5): resource, device", BY_LOSS)
+@rule("drbd-unknown", "drbd.conf(5): resource, device", SHOWN_BY_POWER_LOSS)
 def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A mirror, or the device of one, that no file of DRBD's has; some of these may not have been handed over."""
     blocks = [one.block for one in mirrors(config)]
@@ -173,18 +173,18 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told += [(word.partition("::")[2], place) for place, word in _words(config) if word.startswith("drbddisk::")]
     known, named = {one.words[1] for one in blocks}, {name for name, _ in told}
     for name in sorted(named - known) if known - named else ():
-        yield at(*(place for one, place in told if one == name),
-                 text=f"there is no DRBD resource {name} (but {', '.join(sorted(known - named))})")
+        yield diagnostic_at(*(place for one, place in told if one == name),
+                 message=f"there is no DRBD resource {name} (but {', '.join(sorted(known - named))})")
     devices = {device for one in blocks for device in devices_of(one)}
     for device in dict.fromkeys(one for one, _, _ in mounts(config)) if blocks and named <= known else ():
         if re.match(r"/dev/drbd(\d|_|/by-res/)", device) and device not in devices:
-            yield at(*(place for one, _, place in mounts(config) if one == device),
-                     text=f"{device} is the device of no DRBD resource ({', '.join(sorted(known))}): it can't be "
+            yield diagnostic_at(*(place for one, _, place in mounts(config) if one == device),
+                     message=f"{device} is the device of no DRBD resource ({', '.join(sorted(known))}): it can't be "
                           "mounted")
 
 
 @rule("drbd-not-unfenced", "DRBD user's guide, Using resource-level fencing: after-resync-target, unfence-peer",
-      BY_RETURN)
+      SHOWN_BY_REJOIN)
 def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The constraint by which the outdated peer was banned stays when it is up to date again."""
     places: dict[str, list[str]] = {}
@@ -194,11 +194,11 @@ def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if handlers and not any("unfence" in told.value for _, told in freed):
             places.setdefault(handlers[-1][0].at(handlers[-1][1]), []).append(one.block.value)
     for place, names in places.items():
-        yield at(place, text=f"{', '.join(names)}: crm-fence-peer bans the peer, and no crm-unfence-peer "
+        yield diagnostic_at(place, message=f"{', '.join(names)}: crm-fence-peer bans the peer, and no crm-unfence-peer "
                              "(unfence-peer, after-resync-target) ever lets it in again: the next failover fails")
 
 
-@rule("drbd-protocol", "drbd.conf(5), protocol", BY_REPLICATION)
+@rule("drbd-protocol", "drbd.conf(5), protocol", SHOWN_BY_REPLICATION_LOSS)
 def protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A write is acknowledged before the peer has it."""
     places: dict[str, list[str]] = {}
@@ -208,11 +208,11 @@ def protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if told and told[-1][1].value.upper() in ("A", "B") and not one.is_stacked:
             places.setdefault(told[-1][0].at(told[-1][1]), []).append(one.block.value)
     for place, names in places.items():
-        yield at(place, text=f"{', '.join(names)}: with this protocol a write is acknowledged before it is on the "
+        yield diagnostic_at(place, message=f"{', '.join(names)}: with this protocol a write is acknowledged before it is on the "
                              "peer's disk: a failover may lose it")
 
 
-@rule("drbd-two-primaries", "drbd.conf(5), allow-two-primaries", BY_REPLICATION)
+@rule("drbd-two-primaries", "drbd.conf(5), allow-two-primaries", SHOWN_BY_REPLICATION_LOSS)
 def two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Both may be promoted, and the file system is not made for it."""
     mounted = {device: fstype for device, fstype, _ in mounts(config)}
@@ -224,11 +224,11 @@ def two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         parts = config.cib.resources if config.cib else []
         if not types and any(one.agent == "ocf:linbit:drbd" for one in parts) and not any(
                 one.type in ("VirtualDomain", "Xen", "controld") for one in parts):
-            yield at(told[-1][0].at(told[-1][1]),
-                     text=f"allow-two-primaries, and nothing on {one.block.value} needs it (a cluster file system, or "
+            yield diagnostic_at(told[-1][0].at(told[-1][1]),
+                     message=f"allow-two-primaries, and nothing on {one.block.value} needs it (a cluster file system, or "
                           "guests that move while they run): two nodes may write to it")
         if types and not types & set(CLUSTER_FILESYSTEMS):
-            yield at(told[-1][0].at(told[-1][1]), text=f"allow-two-primaries, and {one.block.value} has "
+            yield diagnostic_at(told[-1][0].at(told[-1][1]), message=f"allow-two-primaries, and {one.block.value} has "
                      f"{', '.join(sorted(types)) or 'a file system'} on it, which is no cluster's: two nodes may "
                      "mount it")
 
@@ -244,7 +244,7 @@ def durable(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
              "appendfsync": off}
     for one in config.cib.resources if config.cib else ():
         if one.type == "exportfs" and "async" in re.split(r"[,\s]+", one.value("options")):
-            yield at(one.parameters["options"][1], text=f"{one.id}: async: a write is acknowledged before it is on the "
+            yield diagnostic_at(one.parameters["options"][1], message=f"{one.id}: async: a write is acknowledged before it is on the "
                                                         "disk: a power cut loses it, and clients don't know")
     if config.cib and any(one.type == "galera" for one in config.cib.resources):
         # the other nodes have it
@@ -252,10 +252,10 @@ def durable(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for source, number, line in lines(config.own):
         match = re.match(r"\s*([\w-]+)\s*=?\s*'?([\w.-]+)'?\s*(#.*)?$", line)
         if re.match(r"\s*skip[-_]innodb[-_]doublewrite\b", line):
-            yield at(source.at(number), text="pages are written once: one that was half written when the power went is "
+            yield diagnostic_at(source.at(number), message="pages are written once: one that was half written when the power went is "
                                              "lost, and the database with it")
         if match and match[2].lower() in lossy.get(match[1].lower().replace("-", "_"), ()):
-            yield at(source.at(number), text=f"{match[1]} is {match[2]}: records are acknowledged before they are on "
+            yield diagnostic_at(source.at(number), message=f"{match[1]} is {match[2]}: records are acknowledged before they are on "
                                              "the disk; a power cut loses them")
 
 
@@ -275,14 +275,14 @@ def options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for place, fstype, text in told:
         words = text.split(",")
         if {"nobarrier", "barrier=0"} & set(words):
-            yield at(place, text=f"{text}: without barriers a power cut loses what was acknowledged, unless a battery "
+            yield diagnostic_at(place, message=f"{text}: without barriers a power cut loses what was acknowledged, unless a battery "
                                  "keeps the disk's cache")
         if "soft" in words and "ro" not in words and fstype.startswith(("nfs", "netfs")):
-            yield at(place, text=f"{text}: a soft mount gives writes up when the server is away for a moment, as in "
+            yield diagnostic_at(place, message=f"{text}: a soft mount gives writes up when the server is away for a moment, as in "
                                  "its own failover: files are left damaged")
 
 
-@rule("mounted-from-itself", "nfs(5); the kernel's NFS server: a mount from its own node may never end", BY_LOSS)
+@rule("mounted-from-itself", "nfs(5); the kernel's NFS server: a mount from its own node may never end", SHOWN_BY_POWER_LOSS)
 def from_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that mounts what it, or who takes its place, exports."""
     there = floating_anywhere(config)
@@ -293,5 +293,5 @@ def from_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for place, device in told:
         host = device.partition(":")[0]
         if ":" in device and host in there:
-            yield at(place, text=f"{device} is mounted from an address that the cluster itself moves: in a failover "
+            yield diagnostic_at(place, message=f"{device} is mounted from an address that the cluster itself moves: in a failover "
                                  "the mount waits for the server, and the server for the mount")

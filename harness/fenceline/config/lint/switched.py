@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_KILL, BY_LOSS, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.handed import InputFile, lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
@@ -24,7 +24,7 @@ _PORTS = ((r"(?:redis|valkey)-cli\b", r"\s-p\s*(\d+)", r"(?:redis|valkey).*\.con
            "5432"))
 
 
-@rule("replica-follows-itself", "redis.conf: replicaof; MySQL: CHANGE MASTER TO, MASTER_HOST", BY_LOSS)
+@rule("replica-follows-itself", "redis.conf: replicaof; MySQL: CHANGE MASTER TO, MASTER_HOST", SHOWN_BY_POWER_LOSS)
 def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that are both told to follow the same one, which is one of them."""
     # a pair that is switched has nobody else to follow
@@ -37,18 +37,18 @@ def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 told.setdefault(match[1], {})[one.node] = source.at(number)
     for address, places in told.items():
         if len(places) == len(config.members) > 1 and address not in moved and (switched or address in own):
-            yield at(*places.values(), text=f"{' and '.join(places)} follow {address}, which is one of them: that one "
+            yield diagnostic_at(*places.values(), message=f"{' and '.join(places)} follow {address}, which is one of them: that one "
                                             "follows itself, and gets nothing from the other")
 
 
-@rule("replica-without-password", "redis.conf: requirepass, masterauth", BY_LOSS)
+@rule("replica-without-password", "redis.conf: requirepass, masterauth", SHOWN_BY_POWER_LOSS)
 def without_password(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that the promoted one sends away."""
     if config.cib is None and any(re.search(r"\b(replicaof|slaveof)\s", one.source.text, re.IGNORECASE)
                                     for one in config.own):
         for source, number, line in lines(config.own):
             if re.match(r"requirepass\s", line) and not re.search(r"^masterauth\s", source.text, re.MULTILINE):
-                yield at(source.at(number), text="requirepass without masterauth: replicas are sent away by the "
+                yield diagnostic_at(source.at(number), message="requirepass without masterauth: replicas are sent away by the "
                                                  "promoted one, and have none of its records")
 
 
@@ -58,7 +58,7 @@ def _listens(config: SourceConfig, files: str, says: str, usual: str) -> tuple[l
     return mine, {port for one in mine for port in re.findall(says, one.source.text, re.MULTILINE)} or {usual}
 
 
-@rule("check-asks-other-port", "the client's manual: the port; the daemon's own file", BY_KILL)
+@rule("check-asks-other-port", "the client's manual: the port; the daemon's own file", SHOWN_BY_KILL)
 def other_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check by a database's client on a port that the database has not."""
     for client, asks, files, says, usual in _PORTS if config.cib is None else ():
@@ -67,5 +67,5 @@ def other_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             is_local = line.lstrip()[:1] != "#" and re.search(r"127\.0\.0\.1|localhost|^(?!.*\s-h)", line)
             match = re.search(rf"{client}[^;&|]*?{asks}", line) if is_local else None
             if match and match[1] not in (*ports, *_IN_FRONT):
-                yield at(source.at(number), text=f"port {match[1]} is asked, and the database listens on "
+                yield diagnostic_at(source.at(number), message=f"port {match[1]} is asked, and the database listens on "
                                                  f"{' '.join(sorted(ports))}: the check always fails")

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 
 from fenceline.config.adopt.fencetimes import usual_fencing
-from fenceline.config.adopt.finding import BY_NOTHING, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import InputFile
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.adopt.plainfiles import Told
@@ -45,7 +45,7 @@ def policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that goes on when its site has lost the ticket."""
     for one in config.cib.constraints("rsc_ticket"):
         if one.get("loss-policy").lower() == "freeze":
-            yield at(config.cib.at(one), text=f"{one.get('id')}: loss-policy=freeze: what runs goes on without the "
+            yield diagnostic_at(config.cib.at(one), message=f"{one.get('id')}: loss-policy=freeze: what runs goes on without the "
                                                 "ticket, while the site that gets it starts the same")
 
 
@@ -59,7 +59,7 @@ def of_a_part(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             names = [part.id for part in cib.units.get(cib.unit_of(name), ())]
             before = names[:names.index(name)] if name in names else []
             if before and not waits & {cib.unit_of(name), *before}:
-                yield at(cib.at(one), text=f"{one.get('id')}: {name} waits for the ticket, and {', '.join(before)} of "
+                yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: {name} waits for the ticket, and {', '.join(before)} of "
                                            "its group does not: it runs at both sites")
 
 
@@ -69,14 +69,14 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     known = {name for _, _, tickets in booth_files(config) for name in tickets}
     for one in config.cib.constraints("rsc_ticket"):
         if known and one.get("ticket") not in known:
-            yield at(config.cib.at(one), text=f"{one.get('id')}: booth has no ticket {one.get('ticket')} (it has "
+            yield diagnostic_at(config.cib.at(one), message=f"{one.get('id')}: booth has no ticket {one.get('ticket')} (it has "
                                                 f"{', '.join(sorted(known))}): what waits for it never starts")
     there = {one.get("id") for block in config.cib.root.all("resources") for one in block.walk()}
     for _, _, tickets in booth_files(config):
         for told in {value.place: value for values in tickets.values() for value in values.values()}.values():
             match = re.search(r"service-runnable\s+([\w.-]+)", told.value)
             if match and match[1] not in there and any(one.type == "booth-site" for one in config.cib.resources):
-                yield at(told.place, text=f"there is no resource {match[1]}: the handler says that it can't run here, "
+                yield diagnostic_at(told.place, message=f"there is no resource {match[1]}: the handler says that it can't run here, "
                                           "and the ticket is never fetched")
 
 
@@ -87,11 +87,11 @@ def members(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         seen: dict[str, str] = {}
         for one in (one for members_ in told.values() for one in members_):
             if (first := seen.setdefault(one.value, one.place)) != one.place:
-                yield at(one.place, first, text=f"{one.value} is there twice: there is a member less than it seems, "
+                yield diagnostic_at(one.place, first, message=f"{one.value} is there twice: there is a member less than it seems, "
                                                 "and booth does not know which one it is itself")
         count = sum(map(len, told.values()))
         if count % 2 == 0:
-            yield at(*(one.place for one in told["site"]), text=f"{count} members and no arbitrator that makes them "
+            yield diagnostic_at(*(one.place for one in told["site"]), message=f"{count} members and no arbitrator that makes them "
                      "odd: when the sites lose each other, none has a majority, and the ticket is lost")
 
 
@@ -116,19 +116,19 @@ def times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             tries, renewal = _renewed(values)
             expire = seconds(values["expire"]) or 0.0
             if renewal >= expire > 0:
-                yield at(told.get("renewal-freq", told["ticket"]).place,
-                         text=f"{name}: it runs out after {expire:g} s, and is renewed after {renewal:g} s: it is lost "
+                yield diagnostic_at(told.get("renewal-freq", told["ticket"]).place,
+                         message=f"{name}: it runs out after {expire:g} s, and is renewed after {renewal:g} s: it is lost "
                               "each time")
             elif tries >= renewal:
                 # who is to blame is the word without which all is well
                 word = next((word for word in _USUAL if word in told and (pair := _renewed(
                     values | {word: _USUAL[word]})) and pair[0] < pair[1]), "ticket")
-                yield at(told[word].place, remark=tries == renewal,
-                         text=f"{name}: {values['retries']} retries of {values['timeout']} s each take longer than the "
+                yield diagnostic_at(told[word].place, is_note=tries == renewal,
+                         message=f"{name}: {values['retries']} retries of {values['timeout']} s each take longer than the "
                               f"{renewal:g} s after which the ticket is renewed: booth does not start with it")
 
 
-@rule("booth-differs", "boothd(8): booth.conf is the same on all sites and arbitrators", BY_NOTHING)
+@rule("booth-differs", "boothd(8): booth.conf is the same on all sites and arbitrators", SHOWN_BY_NOTHING)
 def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Sites that have agreed on different things."""
     files = list(booth_files(config))
@@ -143,7 +143,7 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 value.place for word, value in values.items()
                 if not word.endswith("handler") and (word not in mine or mine[word].value != value.value)]
         if strange:
-            yield at(*strange, text=f"{one.name} and {first.name} differ: the sites don't understand each other, or "
+            yield diagnostic_at(*strange, message=f"{one.name} and {first.name} differ: the sites don't understand each other, or "
                                     "hold the ticket for different times")
 
 
@@ -154,26 +154,26 @@ def by_its_ticket(original: SourceConfig, _budget: float) -> Iterator[Diagnostic
     booths = {one.unit for one in cib.resources if one.type == "booth-site"}
     for one in cib.constraints("rsc_ticket"):
         if booths & {cib.unit_of(name) for name in cib.located(one)}:
-            yield at(cib.at(one), text=f"{one.get('id')}: booth itself waits for the ticket that it is to fetch: "
+            yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: booth itself waits for the ticket that it is to fetch: "
                                        "neither comes")
     waits = {cib.unit_of(name) for one in cib.constraints("rsc_ticket") for name in cib.located(one)}
     for one in cib.constraints("rsc_order"):
         if one.get("kind", "Mandatory").lower() == "mandatory" and any(
                 then in booths and first in waits for then, first in cib.ties(one)):
-            yield at(cib.at(one), text=f"{one.get('id')}: booth starts after what waits for its ticket: neither starts")
+            yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: booth starts after what waits for its ticket: neither starts")
     named = [file.on_node or file.name for file, _, _ in booth_files(original)]
     for one in cib.resources:
         config = one.value("config").rpartition("/")[2].removesuffix(".conf")
         if one.type == "booth-site" and config and named and not any(
                 name.rpartition("/")[2] == f"{config}.conf" for name in named):
-            yield at(one.parameters["config"][1], text=f"{one.id}: config={one.value('config')}, and the file is "
+            yield diagnostic_at(one.parameters["config"][1], message=f"{one.id}: config={one.value('config')}, and the file is "
                                                        f"{named[0]}: booth does not start")
     own = {one.value("ip").split("/")[0] for one in cib.resources}
     sites = {site.value for _, told, _ in booth_files(original) for site in told["site"]}
     for _, told, _ in booth_files(original):
         if booths and not own & sites:
-            yield at(*(site.place for site in told["site"]),
-                     text="none of the sites' addresses is one of this cluster: booth does not start here")
+            yield diagnostic_at(*(site.place for site in told["site"]),
+                     message="none of the sites' addresses is one of this cluster: booth does not start here")
 
 
 @rule("booth-acquire-after", "boothd(8): acquire-after", _SITES)
@@ -184,10 +184,10 @@ def acquire(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for name, told in tickets.items():
             wait = seconds(told["acquire-after"].value if "acquire-after" in told else "0") or 0.0
             if not wait:
-                yield at(told.get("acquire-after", told["ticket"]).place, remark=True,
-                         text=f"{name}: without acquire-after the other site starts the service as soon as the ticket "
+                yield diagnostic_at(told.get("acquire-after", told["ticket"]).place, is_note=True,
+                         message=f"{name}: without acquire-after the other site starts the service as soon as the ticket "
                               "has run out, while this one still stops it, or fences")
             elif wait < needs:
-                yield at(told["acquire-after"].place,
-                         text=f"{name}: acquire-after {wait:g} s is less than fencing takes here ({needs:g} s: {how}): "
+                yield diagnostic_at(told["acquire-after"].place,
+                         message=f"{name}: acquire-after {wait:g} s is less than fencing takes here ({needs:g} s: {how}): "
                               "the other site starts the service while this one may run it")

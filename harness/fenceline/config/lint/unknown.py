@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from fenceline.config.adopt.advice import ADDRESSES
 from fenceline.config.adopt.alike import nearly
 from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.finding import BY_LOSS, BY_STANDBY, Diagnostic, at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.adopt.handed import SERVICE, lines
 from fenceline.config.adopt.original import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
@@ -28,7 +28,7 @@ def strange_nodes(config: SourceConfig, constraint: Element) -> list[str]:
     return [name for name in named if name and known and name.lower() not in known]
 
 
-@cib_rule("constraint-unknown", "Pacemaker Explained, constraints: one of what there is not has no effect", BY_STANDBY)
+@cib_rule("constraint-unknown", "Pacemaker Explained, constraints: one of what there is not has no effect", SHOWN_BY_STANDBY)
 def constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A name that was spelt otherwise, or has gone."""
     cib = config.cib
@@ -49,8 +49,8 @@ def constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         near = nearly(name, known)
         # where nobody uses the other name, that is the one that is wrong
         places = [cib.at(known[near])] if near and near not in named else []
-        yield at(*map(cib.at, users), *places,
-                 text=f"{', '.join(one.get('id') for one in users)}: there is no resource {name}"
+        yield diagnostic_at(*map(cib.at, users), *places,
+                 message=f"{', '.join(one.get('id') for one in users)}: there is no resource {name}"
                       f"{f' (but {near})' if near else ''}: it has no effect")
         gone[name] = users
     for one in cib.constraints("rsc_location"):
@@ -58,7 +58,7 @@ def constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             strange_nodes(config, one)
         if nodes:
             inner = [cib.at(part) for part in one.walk() if part.get("value") in nodes]
-            yield at(*inner, cib.at(one), text=f"{one.get('id')}: there is no node {' and no '.join(nodes)} (but "
+            yield diagnostic_at(*inner, cib.at(one), message=f"{one.get('id')}: there is no node {' and no '.join(nodes)} (but "
                                                f"{', '.join(config.members)}): it has no effect")
 
 
@@ -73,7 +73,7 @@ _MUST = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"), "LVM-activat
          "portblock": ("protocol", "portno", "action")}
 
 
-@cib_rule("parameter-missing", "the agent's metadata: required parameters; resource templates", BY_LOSS)
+@cib_rule("parameter-missing", "the agent's metadata: required parameters; resource templates", SHOWN_BY_POWER_LOSS)
 def missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that does not start as it is not told enough, and a template that there is not."""
     cib = config.cib
@@ -81,7 +81,7 @@ def missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     there = f" (but {', '.join(known)})" if known else ""
     for one in cib.original.walk():
         if one.tag == "primitive" and one.get("template") and one.get("template") not in known:
-            yield at(cib.at(one), text=f"{one.get('id')}: there is no template {one.get('template')}{there}: it has no "
+            yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: there is no template {one.get('template')}{there}: it has no "
                                        "agent")
     for one in cib.resources:
         names = [name for name in _MUST.get(one.type, ()) if name not in one.parameters
@@ -89,8 +89,8 @@ def missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                  and not _is_told(config, one, name)]
         # a word that is nearly so is told by its own rule
         if names and not set(names) & misspelt(config).keys():
-            yield at(one.place, *(place for _, place in list(one.parameters.values())[:1]),
-                     text=f"{one.id} ({one.agent}) must be told {', '.join(names)}, and is not: it never starts")
+            yield diagnostic_at(one.place, *(place for _, place in list(one.parameters.values())[:1]),
+                     message=f"{one.id} ({one.agent}) must be told {', '.join(names)}, and is not: it never starts")
 
 
 def _is_told(config: SourceConfig, one: Primitive, name: str) -> bool:
@@ -103,7 +103,7 @@ def _is_told(config: SourceConfig, one: Primitive, name: str) -> bool:
 _FOUR = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
 
 
-@rule("address-wrong", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", BY_LOSS)
+@rule("address-wrong", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", SHOWN_BY_POWER_LOSS)
 def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A floating address that no card takes."""
     told = [(one.value("ip"), one.parameters["ip"][1]) for one in (config.cib.resources if config.cib else ())
@@ -115,24 +115,24 @@ def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in config.cib.resources if config.cib else ():
         mask = one.value("cidr_netmask")
         if one.type in ADDRESSES and ":" not in one.value("ip") and mask.isdigit() and int(mask) > 32:
-            yield at(one.parameters["cidr_netmask"][1], text=f"{one.id}: cidr_netmask {mask} is no mask: it is up to "
+            yield diagnostic_at(one.parameters["cidr_netmask"][1], message=f"{one.id}: cidr_netmask {mask} is no mask: it is up to "
                                                              "32: the address never starts")
         elif one.type in ADDRESSES and ":" not in one.value("ip") and mask.isdigit() and int(mask) < 8:
-            yield at(one.parameters["cidr_netmask"][1],
-                     text=f"{one.id}: cidr_netmask {mask}: no network is so large: the node that has the address takes "
+            yield diagnostic_at(one.parameters["cidr_netmask"][1],
+                     message=f"{one.id}: cidr_netmask {mask}: no network is so large: the node that has the address takes "
                           "half of the world for its neighbours, and answers nobody there")
         if one.type in ADDRESSES and "/" in one.value("ip") and "$" not in one.value("ip"):
-            yield at(one.parameters["ip"][1], text=f"{one.id}: ip {one.value('ip')}: the mask has a word of its own "
+            yield diagnostic_at(one.parameters["ip"][1], message=f"{one.id}: ip {one.value('ip')}: the mask has a word of its own "
                                                    "(cidr_netmask): the agent takes it for no address, and never "
                                                    "starts")
     for text, place in told:
         if not is_address(text.partition("/")[0]):
-            yield at(place, text=f"{text} is no address: it is never there")
+            yield diagnostic_at(place, message=f"{text} is no address: it is never there")
     known = {text.partition("/")[0] for text, _ in told}
     for source, number, line in lines(one for one in config.files if one.kind != SERVICE):
         for text in _FOUR.findall(line.partition("#")[0]):
             if text not in known and not is_address(text):
-                yield at(source.at(number), text=f"{text} is no address: each number of it is up to 255")
+                yield diagnostic_at(source.at(number), message=f"{text} is no address: each number of it is up to 255")
     masked = [*told, *_masked(config)]
     networks = [net for text, _ in masked if "/" in text and (net := ipv4_network(text))]
     for text, place in masked:
@@ -141,7 +141,7 @@ def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         one = ipv4_network(address)
         mask = mask or str(max((net.prefixlen for net in networks if one and one.subnet_of(net)), default=24))
         if what := _whole_network(f"{address}/{mask}"):
-            yield at(place, text=f"{address} is {what}: no host can have it, and nobody reaches the service there")
+            yield diagnostic_at(place, message=f"{address} is {what}: no host can have it, and nobody reaches the service there")
 
 
 def _masked(config: SourceConfig) -> Iterator[tuple[str, str]]:
@@ -179,7 +179,7 @@ _TYPES = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs", "gfs2", "ocfs2", "nfs",
 _ON_DISKS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs2", "ocfs2", "reiserfs", "jfs")
 
 
-@rule("disk-misspelt", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", BY_LOSS)
+@rule("disk-misspelt", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", SHOWN_BY_POWER_LOSS)
 def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system, or a name of iSCSI's, that there is not."""
     source, root = config.cluster_conf or (None, None)
@@ -189,17 +189,17 @@ def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for device, fstype, place in told:
         near = nearly(fstype, _TYPES) if fstype and fstype not in _TYPES else ""
         if near:
-            yield at(place, text=f"{device}: there is no file system {fstype}, but {near}: it can't be mounted")
+            yield diagnostic_at(place, message=f"{device}: there is no file system {fstype}, but {near}: it can't be mounted")
         if fstype in _ON_DISKS and re.match(r"(?!/dev)([\w.-]+:|/)/", device):
-            yield at(place, text=f"{device} is another machine's, and {fstype} is of a disk: it can't be mounted")
+            yield diagnostic_at(place, message=f"{device} is another machine's, and {fstype} is of a disk: it can't be mounted")
         elif device.startswith("/dev/") and fstype in ("nfs", "nfs4", "cifs"):
-            yield at(place, text=f"{device} is a disk, and {fstype} another machine's: it can't be mounted")
+            yield diagnostic_at(place, message=f"{device} is a disk, and {fstype} another machine's: it can't be mounted")
     for one in config.cib.resources if config.cib else ():
         target = one.value("target") or one.value("iqn")
         if one.type in ("iscsi", "iSCSITarget") and re.match(r"(?!iqn)\w{2,4}\.\d{4}-\d\d\.", target):
-            yield at(one.parameters["target" if "target" in one.parameters else "iqn"][1],
-                     text=f"{one.id}: {target} is no name of iSCSI's (iqn.YYYY-MM.domain:name): nobody answers to it")
+            yield diagnostic_at(one.parameters["target" if "target" in one.parameters else "iqn"][1],
+                     message=f"{one.id}: {target} is no name of iSCSI's (iqn.YYYY-MM.domain:name): nobody answers to it")
         port = one.value("portal").rpartition(":")[2]
         if one.type == "iscsi" and port != "3260" and sorted(port) == sorted("3260"):
-            yield at(one.parameters["portal"][1], text=f"{one.id}: iSCSI's port is 3260, and this is {port}: nobody "
+            yield diagnostic_at(one.parameters["portal"][1], message=f"{one.id}: iSCSI's port is 3260, and this is {port}: nobody "
                                                        "answers there")

@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
-from fenceline.config.adopt.finding import BY_DEATH, BY_LOSS, BY_NOTHING, Diagnostic, at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.adopt.original import File, SourceConfig
 from fenceline.config.convert.blocks import Directive
 
@@ -23,22 +23,22 @@ def _weight(real: Directive) -> int:
     return int(told.value) if told is not None and told.value.isdigit() else 1
 
 
-@rule("pool-never-up", "keepalived.conf(5), virtual_server: quorum is of the servers' weights", BY_DEATH)
+@rule("pool-never-up", "keepalived.conf(5), virtual_server: quorum is of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS)
 def never_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A pool that wants more than all its servers together, or that has nobody when they are lost."""
     for one, server in _virtual(config):
         reals = list(server.all("real_server"))
         wanted, there = server.last("quorum"), sum(map(_weight, reals))
         if wanted is not None and wanted.value.isdigit() and int(wanted.value) > there:
-            yield at(one.at(wanted), text=f"{' '.join(server.words)}: quorum {wanted.value}, and all servers together "
+            yield diagnostic_at(one.at(wanted), message=f"{' '.join(server.words)}: quorum {wanted.value}, and all servers together "
                                           f"have a weight of {there}: it is never up")
         sorry = server.last("sorry_server")
         if sorry is not None and any(real.words[1:] == sorry.words[1:] for real in reals):
-            yield at(one.at(sorry), text=f"{' '.join(server.words)}: the sorry_server {sorry.value} is one of the real "
+            yield diagnostic_at(one.at(sorry), message=f"{' '.join(server.words)}: the sorry_server {sorry.value} is one of the real "
                                          "servers: it is dead when it is needed")
 
 
-@rule("asked-by-tcp", "keepalived.conf(5), virtual_server: protocol", BY_LOSS)
+@rule("asked-by-tcp", "keepalived.conf(5), virtual_server: protocol", SHOWN_BY_POWER_LOSS)
 def by_tcp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Pages and mail by UDP. HTTP/3 is, beside the same port by TCP."""
     others = {server.words for _, server in _virtual(config) if not (told := server.last("protocol"))
@@ -48,22 +48,22 @@ def by_tcp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         checks = {inner.name for inner in server.inside("real_server")}
         if told and told.value.upper() == "UDP" and server.words not in others and checks & {
                 "HTTP_GET", "SSL_GET", "SMTP_CHECK"}:
-            yield at(one.at(told), text=f"{' '.join(server.words)}: protocol UDP, and its servers are asked by TCP: "
+            yield diagnostic_at(one.at(told), message=f"{' '.join(server.words)}: protocol UDP, and its servers are asked by TCP: "
                                         "no client gets an answer")
 
 
-@rule("server-left-out", "keepalived.conf(5), real_server: weight", BY_DEATH)
+@rule("server-left-out", "keepalived.conf(5), real_server: weight", SHOWN_BY_REAL_SERVER_LOSS)
 def left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that was taken out of the pool, and left so."""
     for one, server in _virtual(config):
         reals = list(server.all("real_server"))
         for real in reals:
             if _weight(real) == 0 and any(map(_weight, reals)):
-                yield at(one.at(real.last("weight")), text=f"{' '.join(real.words)} has weight 0: no client is sent to "
+                yield diagnostic_at(one.at(real.last("weight")), message=f"{' '.join(real.words)} has weight 0: no client is sent to "
                                                            "it: there is a server less than it seems")
 
 
-@rule("checked-elsewhere", "keepalived.conf(5), real_server: connect_port", BY_DEATH)
+@rule("checked-elsewhere", "keepalived.conf(5), real_server: connect_port", SHOWN_BY_REAL_SERVER_LOSS)
 def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of several servers one that is asked on another port than all others."""
     for one, server in _virtual(config):
@@ -74,12 +74,12 @@ def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if len(asked) > 2 and len(counts) == 2 and min(counts.values()) == 1:
             for value, place in asked.values():
                 if place is not None and counts[value] == 1:
-                    yield at(one.at(place), text=f"connect_port {value}, and the other servers of "
+                    yield diagnostic_at(one.at(place), message=f"connect_port {value}, and the other servers of "
                                                  f"{' '.join(server.words)} are asked elsewhere: it is out of the "
                                                  "pool, or in it when it is dead")
 
 
-@rule("checks-another", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", BY_DEATH)
+@rule("checks-another", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", SHOWN_BY_REAL_SERVER_LOSS)
 def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server that is in the pool as long as another one lives."""
     for one, server in _virtual(config):
@@ -89,17 +89,17 @@ def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                          for told in check.all("misc_path", "connect_ip")):
                 asked = set(re.findall(r"(?<![\d.])\d+(?:\.\d+){3}(?![\d.])", " ".join(told.words)))
                 if asked & reals and real.words[1] not in asked:
-                    yield at(one.at(told), text=f"{' '.join(real.words)}: its check asks {' '.join(asked & reals)}: it "
+                    yield diagnostic_at(one.at(told), message=f"{' '.join(real.words)}: its check asks {' '.join(asked & reals)}: it "
                                                 "gets clients when it is dead, and none when the other one is")
 
 
-@rule("group-of-servers-unknown", "keepalived.conf(5), virtual_server_group", BY_LOSS)
+@rule("group-of-servers-unknown", "keepalived.conf(5), virtual_server_group", SHOWN_BY_POWER_LOSS)
 def group_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server of a group that there is not."""
     known = {group.value for one in config.keepalived for group in one.root.all("virtual_server_group")}
     for one, server in _virtual(config):
         if server.words[1:2] == ("group",) and len(server.words) > 2 and server.words[2] not in known:
-            yield at(one.at(server), text=f"there is no virtual_server_group {server.words[2]} (but "
+            yield diagnostic_at(one.at(server), message=f"there is no virtual_server_group {server.words[2]} (but "
                                           f"{', '.join(sorted(known)) or 'none'}): nobody answers for its addresses")
 
 
@@ -115,7 +115,7 @@ def _pools(file: File) -> dict[tuple[tuple[str, ...], str], tuple[str, frozenset
             for one in file.root.all("virtual_server")}
 
 
-@rule("virtual-servers-differ", "keepalived.conf(5): the same virtual_server on all directors", BY_NOTHING)
+@rule("virtual-servers-differ", "keepalived.conf(5): the same virtual_server on all directors", SHOWN_BY_NOTHING)
 def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Directors that send clients elsewhere after a failover."""
     first, *others = [one for one in config.keepalived if any(True for _ in one.root.all("vrrp_instance"))] or (None,)
@@ -124,8 +124,8 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         changed = [key for key in dict.fromkeys((*mine, *theirs))
                    if mine.get(key, ("", None))[1] != theirs.get(key, ("", None))[1]]
         if changed:
-            yield at(*(found[key][0] for key in changed for found in (theirs, mine) if key in found),
-                     text=f"virtual_server {', '.join(' '.join(words) for words, _ in changed)}: not the same real "
+            yield diagnostic_at(*(found[key][0] for key in changed for found in (theirs, mine) if key in found),
+                     message=f"virtual_server {', '.join(' '.join(words) for words, _ in changed)}: not the same real "
                           "servers on both directors: after a failover clients are sent elsewhere, or nowhere")
     seen: dict[tuple[tuple[str, ...], str], tuple[File, Directive]] = {}
     for one, server in _virtual(config):
@@ -133,12 +133,12 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for word, others in _ALIKE.items() if first is not one else ():
             here, there = server.last(word, *others), its.last(word, *others)
             if (here.words[1:] if here else ()) != (there.words[1:] if there else ()):
-                yield at(one.at(here or server), first.at(there or its),
-                         text=f"{' '.join(server.words)}: {word} {here.value if here else 'missing'} here, "
+                yield diagnostic_at(one.at(here or server), first.at(there or its),
+                         message=f"{' '.join(server.words)}: {word} {here.value if here else 'missing'} here, "
                               f"{there.value if there else 'missing'} there: after a failover it is another service")
 
 
-@rule("real-server-answers-arp", "LVS-HOWTO, LVS-DR: arp_ignore, arp_announce; ip_forward of a director", BY_LOSS)
+@rule("real-server-answers-arp", "LVS-HOWTO, LVS-DR: arp_ignore, arp_announce; ip_forward of a director", SHOWN_BY_POWER_LOSS)
 def arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Real servers that take the address from the director, or a director that passes nothing on."""
     kinds = {told.value.upper() for _, server in _virtual(config) if (told := server.last("lb_kind", "lvs_method"))}
@@ -152,34 +152,34 @@ def arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     other[2] == match[2] and other[3] != "0" for _, other in lines):
                 why = "the director passes nothing on to its real servers" if match[2] == "ip_forward" else \
                     "a real server answers for the address itself, and clients get to it past the director"
-                yield at(one.source.at(number), text=f"{match[2]} is 0 with "
+                yield diagnostic_at(one.source.at(number), message=f"{match[2]} is 0 with "
                                                     f"{' '.join(sorted(wanted[match[2]]))}: {why}")
 
 
-@rule("sync-daemon-unknown", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", BY_LOSS)
+@rule("sync-daemon-unknown", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", SHOWN_BY_POWER_LOSS)
 def sync_daemon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Connections that are copied for an instance which there is not."""
     for one in config.keepalived:
         known = [block.value for block in one.root.all("vrrp_instance")]
         for told in (told for block in one.root.all("global_defs") for told in block.all("lvs_sync_daemon")):
             if len(told.words) > 2 and known and told.words[2] not in known:
-                yield at(one.at(told), text=f"lvs_sync_daemon: there is no vrrp_instance {told.words[2]} (but "
+                yield diagnostic_at(one.at(told), message=f"lvs_sync_daemon: there is no vrrp_instance {told.words[2]} (but "
                                             f"{', '.join(known)}): the other director knows no connection, and all "
                                             "break in a failover")
 
 
-@rule("server-not-checked", "keepalived.conf(5), real_server: its checkers", BY_DEATH)
+@rule("server-not-checked", "keepalived.conf(5), real_server: its checkers", SHOWN_BY_REAL_SERVER_LOSS)
 def not_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server that stays in the pool when it is dead, or is asked on a port that it has not."""
     for one, server in _virtual(config):
         kind = server.last("lb_kind", "lvs_method")
         for real in server.all("real_server"):
             if real.body is not None and not any(inner.name.endswith(("_CHECK", "_GET")) for inner in real.body):
-                yield at(one.at(real), text=f"{' '.join(real.words)} has no check: clients are sent to it when it "
+                yield diagnostic_at(one.at(real), message=f"{' '.join(real.words)} has no check: clients are sent to it when it "
                                             "is dead, too")
             if (kind is not None and kind.value.upper() in ("DR", "TUN") and len(real.words) > 2
                     and len(server.words) > 2 and server.words[1] not in ("group", "fwmark")
                     and real.words[2] not in ("0", server.words[2])):
-                yield at(one.at(real), text=f"{' '.join(real.words)}: {kind.value} can't change the port "
+                yield diagnostic_at(one.at(real), message=f"{' '.join(real.words)}: {kind.value} can't change the port "
                                             f"{server.words[2]}: the server is asked on a port that it does not "
                                             "listen on")
