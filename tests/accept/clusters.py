@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.config.adopt.budget import budget
+from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.lint.diagnostic import Diagnostic, run_rules
-from fenceline.config.adopt.handed import of_sources
-from fenceline.config.adopt.original import SourceConfig, read_original
+from fenceline.config.source.input_files import classify_sources
+from fenceline.config.source.source_config import SourceConfig, read_source_config
 from fenceline.config.convert.source import Source, read_source
 
 CASES = Path(__file__).parent / "cases"
@@ -245,18 +245,18 @@ CLEAN = {
 
 def read(files: dict[str, str]) -> SourceConfig:
     """The cluster of these files."""
-    return read_original(of_sources([Source(name, text) for name, text in files.items()]))
+    return read_source_config(classify_sources([Source(name, text) for name, text in files.items()]))
 
 
 def found(files: dict[str, str]) -> list[Diagnostic]:
     """What the rules find in it."""
     original = read(files)
-    return run_rules(original, budget(original).total)
+    return run_rules(original, failover_budget(original).total)
 
 
 def case(name: str) -> SourceConfig:
     """One of the cases."""
-    return read_original(of_sources([
+    return read_source_config(classify_sources([
         Source(str(path.relative_to(CASES / name)), read_source(str(path)).text)
         for path in sorted((CASES / name).rglob("*")) if path.is_file() and path.name != "expected.yaml"]))
 

@@ -8,7 +8,7 @@ import sys
 import traceback
 from collections.abc import Iterator
 
-from fenceline.config.adopt.handed import of_sources
+from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.source import Source, read_source
 from fenceline.core.errors import FencelineError
@@ -31,7 +31,7 @@ def failures(files: dict[str, str], times: int, seed: int) -> Iterator[str]:
         name = rng.choice(list(files))
         text = spoil(rng, files[name]) if rng.random() < 0.7 else spoil(rng, spoil(rng, files[name]))
         try:
-            make_project(of_sources([Source(one, text if one == name else whole) for one, whole in files.items()]))
+            make_project(classify_sources([Source(one, text if one == name else whole) for one, whole in files.items()]))
         except FencelineError as error:
             if not any(one in error.message for one in files):
                 yield f"{name}: a message that names no file: {error.message}"

@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.cli import main
 from fenceline.config.adopt import acceptance
-from fenceline.config.adopt.handed import of_sources
+from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.source import Source
 from fenceline.core.errors import FencelineError
@@ -29,7 +29,7 @@ BANNED = CLEAN["pacemaker"]["crm.txt"].replace("location home g 50: one", "locat
 @pytest.fixture
 def project(tmp_path):
     files = {**CLEAN["pacemaker"], "crm.txt": BANNED}
-    make_project(of_sources([Source(name, text) for name, text in files.items()])).write(tmp_path)
+    make_project(classify_sources([Source(name, text) for name, text in files.items()])).write(tmp_path)
     return tmp_path
 
 

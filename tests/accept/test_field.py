@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.config.adopt.handed import of_sources
-from fenceline.config.adopt.ownwords import verified
+from fenceline.config.source.input_files import classify_sources
+from fenceline.config.source.tool_readers import verification_errors
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.source import Source, read_source
 from fenceline.core.errors import FencelineError
@@ -22,7 +22,7 @@ MADE = {}
 
 
 def handed(folder):
-    return of_sources([Source(str(path.relative_to(folder)), read_source(str(path)).text)
+    return classify_sources([Source(str(path.relative_to(folder)), read_source(str(path)).text)
                        for path in sorted(folder.rglob("*")) if path.is_file() and path.name != "expected.yaml"])
 
 
@@ -87,7 +87,7 @@ OLD_STACKS = ("heartbeat", "keepalived", "rhcs", "hb-", "ka-", "cman-")
                          ids=lambda path: path.name)
 def test_pacemaker_itself_has_nothing_against_the_cib_that_is_run(folder):
     made = project(folder)
-    told = verified(TOOLS, Source("x", ""), made.original.cib.original, made.files["adopted/cib.xml"][0],
+    told = verification_errors(TOOLS, Source("x", ""), made.original.cib.original, made.files["adopted/cib.xml"][0],
                     made.files.get("adopted/corosync.conf", ("", 0))[0])
     allowed = ("STONITH", "stonith", "fencing", "CLOUD")
     assert [words for _, words in told if not any(word in words for word in allowed)] == []

@@ -8,7 +8,7 @@ import zipfile
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.adopt.handed import hand_over, of_sources
+from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.convert.source import Source
@@ -37,7 +37,7 @@ SUPPORTCONFIG = f"""\
 
 
 def _kinds(*paths):
-    return {one.name: one.kind for one in hand_over([str(path) for path in paths])}
+    return {one.name: one.kind for one in read_input_files([str(path) for path in paths])}
 
 
 def test_an_archive_of_ones_own_has_files_of_any_name(tmp_path):
@@ -62,7 +62,7 @@ def test_one_packed_file_is_the_file(tmp_path):
 def test_a_picture_among_the_files_is_left_out_and_said(tmp_path):
     (tmp_path / "crm.txt").write_text(CRM)
     (tmp_path / "rack.png").write_bytes(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR")
-    made = make_project(hand_over([str(tmp_path)]))
+    made = make_project(read_input_files([str(tmp_path)]))
     assert ("rack.png", "a file that is no text") in made.fates.all("left out")
     assert "config/rack.png" not in made.files
 
@@ -76,12 +76,12 @@ def test_what_supportconfig_wrote_has_its_parts(tmp_path, capsys):
 
 def test_what_was_pasted_into_one_text_has_its_parts_at_its_lines(tmp_path):
     (tmp_path / "run.md").write_text(f"# Runbook\n```\n{COROSYNC}```\n## Resources\n```\n{CRM}```\n")
-    made = make_project(hand_over([str(tmp_path / "run.md")]))
+    made = make_project(read_input_files([str(tmp_path / "run.md")]))
     assert made.topology.cluster_nodes == ("one", "two")
     assert [one for one in made.findings if not one.is_note] == []
     told = f"# Runbook\n{COROSYNC}{CRM}".replace("two_node: 1", "two_node: 1\n    wait_for_all: 0")
     (tmp_path / "run.md").write_text(told)
-    found = make_project(hand_over([str(tmp_path / "run.md")])).findings
+    found = make_project(read_input_files([str(tmp_path / "run.md")])).findings
     line = next(number for number, line in enumerate(told.splitlines(), 1) if "wait_for_all" in line)
     assert [one.location for one in found] == [f"run.md.corosync.conf:{line}"]
 
@@ -91,7 +91,7 @@ def test_what_was_pasted_into_one_text_has_its_parts_at_its_lines(tmp_path):
     ('<pacemaker-result api-version="2.25"/>', "is what crm_mon prints")])
 def test_xml_that_is_no_whole_cib_is_told_by_what_it_is(text, words):
     with pytest.raises(FencelineError, match=words):
-        of_sources([Source("x.xml", text)])
+        classify_sources([Source("x.xml", text)])
 
 
 def test_a_folder_can_be_imported_as_well(tmp_path, capsys):
@@ -122,22 +122,22 @@ def test_of_the_files_of_several_nodes_those_of_the_first_are_imported(tmp_path,
 def test_what_a_tool_printed_is_told_from_what_is_not_known(text, tool):
     status = Source("x.txt", text)
     with pytest.raises(FencelineError, match=f"x.txt is what {tool} prints, and no configuration"):
-        of_sources([status])
+        classify_sources([status])
     with pytest.raises(FencelineError, match=f"x.txt is what {tool} prints, and no configuration"):
-        make_project(of_sources([Source("corosync.conf", COROSYNC), status]))
-    made = make_project(of_sources([*(Source(*one) for one in CLEAN["pacemaker"].items()), status]))
+        make_project(classify_sources([Source("corosync.conf", COROSYNC), status]))
+    made = make_project(classify_sources([*(Source(*one) for one in CLEAN["pacemaker"].items()), status]))
     assert ("x.txt", f"what {tool} prints is no configuration") in made.fates.all("left out")
 
 
 def test_a_cluster_whose_only_service_was_stopped_is_adopted_and_said():
-    made = make_project(of_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM.replace(
+    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM.replace(
         "group g vg fs ip web", "group g vg fs ip web meta target-role=Stopped"))]))
     assert list(made.topology.services) == ["g"]
     assert [one.rule for one in made.findings] == ["left-stopped"]
 
 
 def test_a_file_that_is_only_called_template_is_one_of_those_that_are_not_known():
-    made = make_project(of_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
+    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
                                     Source("aws.template", '{"Parameters": {"KeyName": {}}}\n')]))
     assert list(made.topology.services) == ["g"]
 
@@ -147,13 +147,13 @@ def test_a_file_that_is_only_called_template_is_one_of_those_that_are_not_known(
     "crm node standby $(uname -n)\n", "crm node standby one\n", "pcs resource move g two\npcs resource clear g\n",
     "crm resource stop web\ntar czf /srv/b.tgz /srv/www\ncrm resource start web\n"])
 def test_a_script_that_stops_and_moves_what_runs_is_no_part_of_the_configuration(script):
-    made = make_project(of_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
+    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
                                     Source("night.sh", f"#!/bin/sh\n{script}")]))
     assert list(made.topology.services) == ["g"] and made.findings == []
 
 
 def test_a_script_adds_to_what_crm_shows():
-    made = make_project(of_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
+    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
         "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n")]))
     assert [one.locations for one in made.findings] == [("more.sh:2",)]
     assert any(place == "more.sh:3" and "nobody knows" in words for place, words in made.fates.all("left out"))
@@ -163,13 +163,13 @@ def test_who_is_refused_is_told_what_the_text_hides_all_the_same():
     text = ("node 1: one\nnode 2: two\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true\n"
             "property stonith-enabled=false\n")
     with pytest.raises(FencelineError, match=r"nothing that it runs can be watched(.|\n)*crm.txt:5: stonith-enabled"):
-        make_project(of_sources([Source("crm.txt", text)]))
+        make_project(classify_sources([Source("crm.txt", text)]))
 
 
 def test_what_makes_corosync_1_start_pacemaker_is_no_other_corosync_conf():
     files = {**CLEAN["pacemaker"], "service.d/pcmk": "service {\n    name: pacemaker\n    ver: 1\n}\n"}
     sources = [Source(*one) for one in files.items()]
-    assert [one for one in make_project(of_sources(sources)).findings if not one.is_note] == []
+    assert [one for one in make_project(classify_sources(sources)).findings if not one.is_note] == []
     assert import_sources(sources, "x").cluster_nodes == ["one", "two"]
 
 
@@ -182,7 +182,7 @@ def test_what_makes_corosync_1_start_pacemaker_is_no_other_corosync_conf():
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_what_was_copied_is_read_without_what_was_around_it(text, encoding, tmp_path):
     (tmp_path / "x.txt").write_bytes(text.encode(encoding))
-    made = make_project(hand_over([str(tmp_path)]))
+    made = make_project(read_input_files([str(tmp_path)]))
     assert "10.1.4.80" in [str(part.address) for one in made.topology.services.values() for part in one.group
                            if part.kind == "vip"]
     where = next(number for number, line in enumerate(text.splitlines(), 1) if "10.1.4.80" in line)
@@ -195,7 +195,7 @@ def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
             member = tarfile.TarInfo(name)
             member.size = len(text)
             tar.addfile(member, io.BytesIO(text.encode()))
-    made = make_project(hand_over([str(tmp_path / "x.tar")]))
+    made = make_project(read_input_files([str(tmp_path / "x.tar")]))
     assert sorted(name for name in made.files if name.startswith("config/")) == [
         "config/abs/corosync.conf", "config/up/crm.txt", "config/up/crm.txt-2"]
     made.write(tmp_path / "a" / "b" / "c")
@@ -208,4 +208,4 @@ def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
 def test_an_archive_that_is_broken_has_one_message(name, raw, tmp_path):
     (tmp_path / name).write_bytes(raw)
     with pytest.raises(FencelineError, match=f"{name}: the archive can't be read"):
-        hand_over([str(tmp_path / name)])
+        read_input_files([str(tmp_path / name)])

@@ -5,7 +5,7 @@ from itertools import combinations
 
 import pytest
 
-from fenceline.config.adopt.handed import of_sources
+from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.source import Source
 from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, read
@@ -446,7 +446,7 @@ clone all-db db meta promotable=true notify=true
 colocation likes 100: pool all-db:Promoted
 colocation must inf: writer all-db:Promoted
 """
-    services = make_project(of_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)])).topology.services
+    services = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)])).topology.services
     assert [part.kind for part in services["pool"].group] == ["vip"]
     assert [part.kind for part in services["writer"].group] == ["vip", "resource"]
 
@@ -459,7 +459,7 @@ primitive entry IPaddr2 params ip=10.1.4.81 op monitor interval=10s
 colocation entry-there inf: entry fronts
 order front-first Mandatory: fronts entry
 """
-    service = make_project(of_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)])).topology.services[
+    service = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)])).topology.services[
         "entry"]
     assert service.after == service.colocated_with == ("front",)
 
@@ -483,7 +483,7 @@ def test_the_same_unit_in_two_services_is_in_both_of_them():
     """As DRBD's on each node of a cluster.conf."""
     services = "".join(f'<service name="{name}"><script file="/etc/init.d/drbd"/></service>' for name in ("one", "two"))
     text = re.sub("<service.*</service>", services, CMAN)
-    assert list(make_project(of_sources([Source("cluster.conf", text)])).topology.services) == ["one", "two"]
+    assert list(make_project(classify_sources([Source("cluster.conf", text)])).topology.services) == ["one", "two"]
 
 
 def test_who_starts_the_service_with_the_addresses_can_not_look_at_it_before():

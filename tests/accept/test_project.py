@@ -7,7 +7,7 @@ from xml.etree import ElementTree as ET
 import pytest
 import yaml
 
-from fenceline.config.adopt.handed import hand_over, of_sources
+from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.source import Source
 from fenceline.config.convert.xmltree import parse_xml
@@ -27,11 +27,11 @@ ODD = CLEAN["pacemaker"]["crm.txt"].replace("interval=10s timeout", "{interval=1
 
 def adopted(name, **options):
     files = [str(path) for path in sorted((CASES / name).rglob("*")) if path.is_file() and path.name != "expected.yaml"]
-    return make_project(hand_over(files), **options)
+    return make_project(read_input_files(files), **options)
 
 
 def of(cluster, **options):
-    return make_project(of_sources([Source(name, text) for name, text in CLEAN[cluster].items()]), **options)
+    return make_project(classify_sources([Source(name, text) for name, text in CLEAN[cluster].items()]), **options)
 
 
 def test_a_service_of_rgmanager_that_does_not_go_back_can_be_moved():
@@ -73,7 +73,7 @@ def test_no_secret_is_anywhere_but_in_the_originals(name):
     ("pacemaker", "node 1: one", "node 1: one attributes ipmi_password=Pea-7"),
     ("keepalived", "advert_int 1", 'notify "/x.sh --password Pea-7"')])
 def test_a_secret_in_the_middle_of_a_value_is_none_elsewhere_either(cluster, old, new):
-    project = make_project(of_sources([Source(name, text.replace(old, new)) for name, text in CLEAN[cluster].items()]))
+    project = make_project(classify_sources([Source(name, text.replace(old, new)) for name, text in CLEAN[cluster].items()]))
     for path, (text, _) in project.files.items():
         assert path.startswith("config/") or "Pea-7" not in text, path
 
@@ -209,7 +209,7 @@ def test_the_words_of_pacemaker_1_are_said_as_pacemaker_2_has_them():
     text = CLEAN["pacemaker"]["crm.txt"] + (
         "property default-action-timeout=77s default-resource-stickiness=42 is-managed-default=true "
         "expected-quorum-votes=2\n")
-    project = make_project(of_sources([Source("crm.txt", text),
+    project = make_project(classify_sources([Source("crm.txt", text),
                                        Source("corosync.conf", CLEAN["pacemaker"]["corosync.conf"])]))
     root = ET.fromstring(project.files["adopted/cib.xml"][0])
     told = {one.get("name"): one.get("value") for one in root.iter("nvpair")}
@@ -232,7 +232,7 @@ def with_resources(text, cluster="pacemaker", **options):
     """The project of a clean cluster that runs more."""
     files = dict(CLEAN[cluster])
     name = next(name for name in files if name in ("crm.txt", "setup.sh"))
-    return make_project(of_sources([Source(one, told + text if one == name else told) for one, told in files.items()]),
+    return make_project(classify_sources([Source(one, told + text if one == name else told) for one, told in files.items()]),
                         **options)
 
 
@@ -253,7 +253,7 @@ def test_one_unit_in_two_resources_is_one_stand_in():
 
 def test_locks_that_pacemaker_does_not_start_are_started():
     files = {"setup.sh": "\n".join(line for line in CLEAN["gfs2"]["setup.sh"].splitlines() if "dlm" not in line)}
-    project = make_project(of_sources([Source(name, text) for name, text in files.items()]))
+    project = make_project(classify_sources([Source(name, text) for name, text in files.items()]))
     assert project.topology.cluster_mountpoints == {"/srv/x"}
     assert "systemctl start dlm" in project.files["adopted/setup.sh"][0]
     assert "start dlm" not in of("gfs2").files["adopted/setup.sh"][0]
@@ -265,7 +265,7 @@ def test_a_project_is_called_after_its_cluster_where_files_say_the_same():
            '<nvpair id="p" name="ip" value="10.1.4.80"/></instance_attributes></primitive></resources>'
            '</configuration></cib>')
     files = {**CLEAN["pacemaker"], "cib.xml": cib}
-    project = make_project(of_sources([Source(name, text) for name, text in files.items()]))
+    project = make_project(classify_sources([Source(name, text) for name, text in files.items()]))
     assert project.topology.name == "pair"
     assert project.fates.whole["crm.txt"] == ("left out", "cib.xml says it, as the cluster has it now")
 
@@ -286,7 +286,7 @@ def test_fencing_devices_keep_their_addresses():
     assert 'name="ip" value="172.16.99.41"' in project.files["adopted/cib.xml"][0]
     assert str(management_address(project.topology, "storage-host")) == "172.16.99.202"
     # two BMCs in two networks: the fabric has one
-    elsewhere = of_sources([Source(name, text.replace("ip=10.1.9.2", "ip=10.1.8.2"))
+    elsewhere = classify_sources([Source(name, text.replace("ip=10.1.9.2", "ip=10.1.8.2"))
                             for name, text in CLEAN["pacemaker"].items()])
     assert "@bmc one@" in make_project(elsewhere).files["adopted/cib.xml"][0]
 
@@ -302,13 +302,13 @@ def test_nothing_is_written_over(tmp_path):
 def test_folders_and_archives_are_read(tmp_path):
     for name, text in CLEAN["pacemaker"].items():
         (tmp_path / name).write_text(text)
-    assert make_project(hand_over([str(tmp_path)])).topology.name == "pair"
+    assert make_project(read_input_files([str(tmp_path)])).topology.name == "pair"
     with tarfile.open(tmp_path / "report.tar.bz2", "w:bz2") as tar:
         for node in ("one", "two"):
             tar.add(tmp_path / "corosync.conf", f"report/{node}/corosync.conf")
         tar.add(CASES / "03-mariadb-multipath" / "cib.xml", "report/one/cib.xml")
         tar.add(tmp_path / "crm.txt", "report/one/analysis.txt")
-    files = hand_over([str(tmp_path / "report.tar.bz2")])
+    files = read_input_files([str(tmp_path / "report.tar.bz2")])
     assert [one.kind for one in files] == ["corosync.conf", "cib"]
 
 
@@ -335,7 +335,7 @@ def test_folders_and_archives_are_read(tmp_path):
 ])
 def test_what_is_no_cluster_is_refused_with_one_message(files, words):
     with pytest.raises(FencelineError, match=words):
-        make_project(of_sources([Source(name, text) for name, text in files.items()]))
+        make_project(classify_sources([Source(name, text) for name, text in files.items()]))
 
 
 def test_the_budget_is_in_the_topology_with_its_sum():
@@ -360,7 +360,7 @@ def test_a_stand_in_listens_where_the_daemon_of_its_name_does(unit, port):
 def test_what_goes_with_a_promoted_instance_prefers_what_that_prefers(location, nodes, ordered):
     files = dict(CLEAN["drbd"])
     files["crm.txt"] = files["crm.txt"].replace("location home g 50: one", f"location home ms {location}")
-    domain = make_project(of_sources([Source(*one) for one in files.items()])).topology.services["g"].domain
+    domain = make_project(classify_sources([Source(*one) for one in files.items()])).topology.services["g"].domain
     assert (list(domain.nodes), domain.ordered) == (nodes, ordered)
 
 
@@ -388,14 +388,14 @@ def test_what_is_with_a_clone_is_only_where_that_may_be():
     files["setup.sh"] += ("pcs resource create ip IPaddr2 ip=10.1.4.90\n"
                           "pcs constraint colocation add ip with fs-clone\n"
                           "pcs constraint order fs-clone then ip\npcs constraint location fs-clone avoids c\n")
-    domain = make_project(of_sources([Source(*one) for one in files.items()])).topology.services["ip"].domain
+    domain = make_project(classify_sources([Source(*one) for one in files.items()])).topology.services["ip"].domain
     assert (domain.nodes, domain.restricted) == (("a", "b"), True)
 
 
 def changed_project(cluster, changes):
     """The project of a clean cluster, changed: {file: [(text, what takes its place)]}."""
     from tests.accept.test_findings import changed
-    return make_project(of_sources([Source(*one) for one in changed(cluster, changes).items()]))
+    return make_project(classify_sources([Source(*one) for one in changed(cluster, changes).items()]))
 
 
 def test_drbd_waits_for_no_fencing_that_is_off():
@@ -430,7 +430,7 @@ def test_services_that_wait_for_each_other_are_a_finding_and_no_refusal():
 def test_sbd_without_a_disk_and_two_nodes_is_refused_with_its_line():
     files = {"crm.txt": "\n".join(line for line in CLEAN["diskless"]["crm.txt"].splitlines() if "three" not in line)}
     with pytest.raises(FencelineError, match=r"crm\.txt:4: SBD without a disk, and two nodes"):
-        make_project(of_sources([Source(*one) for one in files.items()]))
+        make_project(classify_sources([Source(*one) for one in files.items()]))
 
 
 def test_what_is_wrong_among_directors_is_so_on_the_machines():
@@ -465,14 +465,14 @@ def files_of(name):
 
 
 def adopted_of(files):
-    return make_project(of_sources([Source(*one) for one in files.items()]))
+    return make_project(classify_sources([Source(*one) for one in files.items()]))
 
 
 def test_members_that_no_file_lists_are_those_that_are_named():
     told = {"crm.txt": "primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s timeout=20s\n"
                        "primitive web nginx op monitor interval=10s timeout=30s\nclone webs web\n"
                        "location l ip rule 10: #uname eq one rule 5: #uname eq two\n"}
-    project = make_project(of_sources([Source(name, text) for name, text in told.items()]))
+    project = make_project(classify_sources([Source(name, text) for name, text in told.items()]))
     assert project.topology.cluster_nodes == ("one", "two")
     assert any("one, two, as its constraints name them" in assumed for _, _, assumed in project.questions)
     assert "- web: an instance on every node; starts ocf:heartbeat:nginx; away for" in project.files["adoption.md"][0]
@@ -481,7 +481,7 @@ def test_members_that_no_file_lists_are_those_that_are_named():
 def test_a_cluster_of_which_nobody_names_two_members_is_refused():
     told = "primitive ip IPaddr2 params ip=10.1.4.80\nlocation l ip 10: one\n"
     with pytest.raises(FencelineError, match="names no node, nor does another file"):
-        make_project(of_sources([Source("crm.txt", told)]))
+        make_project(classify_sources([Source("crm.txt", told)]))
 
 
 @pytest.mark.parametrize(("agent", "said", "ours"), [
@@ -493,7 +493,7 @@ def test_a_device_speaks_to_a_virtual_bmc_whatever_its_own_was_content_with(agen
     """Seen on machines: without lanplus, or without a user, the device never started."""
     crm = CRM.replace("two stonith:fence_ipmilan", f"two stonith:{agent}").replace(
         "ip=10.1.9.2 username=u password=p", said)
-    made = make_project(of_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
+    made = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
     device = next(one for one in parse_xml(Source("x", made.files["adopted/cib.xml"][0])).walk()
                   if one.get("id") == "fence-two")
     told = {one.get("name"): one.get("value") for one in device.walk() if one.tag == "nvpair"}
@@ -508,7 +508,7 @@ def test_an_address_that_waits_for_a_promotion_is_after_what_is_promoted(order, 
         "primitive db pgsql params rep_mode=sync node_list=\"one two\" master_ip=10.1.4.80 op monitor interval=10s "
         "op monitor interval=9s role=Promoted\nclone ms db meta promotable=true notify=true\n"
         "primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s\ncolocation c inf: ip ms:Promoted\n" + order)
-    made = make_project(of_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
+    made = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
     assert [part.kind for part in made.topology.services["ip"].group] == kinds
 
 
@@ -518,7 +518,7 @@ def test_every_address_of_the_clients_network_is_on_their_card(cards, left):
     """eth0 is the management's here: an address on it would answer nobody."""
     crm = CRM.replace("params ip=10.1.4.80", f"params ip=10.1.4.80 nic={cards[0]}").replace("location home", (
         f"primitive ip2 IPaddr2 params ip=10.1.4.81 nic={cards[1]} op monitor interval=10s\nlocation home"), 1)
-    made = make_project(of_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
+    made = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
     told = parse_xml(Source("x", made.files["adopted/cib.xml"][0])).walk()
     assert {one.get("value") for one in told if one.get("name") == "nic"} == left
     assert made.topology.networks["service"].device == (next(iter(left), None))

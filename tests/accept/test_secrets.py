@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.adopt import tools
+from fenceline.config.source import tools
 from fenceline.config.adopt.acceptance import write_report
 from fenceline.core.masking import Secrets
 from tests.accept.clusters import CLEAN, COROSYNC, CRM

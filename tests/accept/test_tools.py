@@ -4,13 +4,13 @@ import os
 
 import pytest
 
-from fenceline.config.adopt.budget import budget
+from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.lint.diagnostic import run_rules
-from fenceline.config.adopt.handed import of_sources
-from fenceline.config.adopt.original import read_original
-from fenceline.config.adopt.ownwords import by_crm, verified
+from fenceline.config.source.input_files import classify_sources
+from fenceline.config.source.source_config import read_source_config
+from fenceline.config.source.tool_readers import read_with_crmsh, verification_errors
 from fenceline.config.adopt.project import make_project
-from fenceline.config.adopt.tools import Tools, ToolsError, find_tools
+from fenceline.config.source.tools import Tools, ToolsError, find_tools
 from fenceline.config.convert.crmshell import read_crm
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.source import Source
@@ -32,14 +32,14 @@ class Said(Tools):
 
 
 def handed(**files):
-    return of_sources([Source(name.replace("_", "."), text) for name, text in files.items()])
+    return classify_sources([Source(name.replace("_", "."), text) for name, text in files.items()])
 
 
 @in_image
 @pytest.mark.parametrize("files", [{"crm_txt": CRM, "corosync_conf": COROSYNC}, {"setup_sh": GFS}], ids=["crm", "pcs"])
 def test_the_tools_and_our_readers_find_the_same_at_the_same_lines(files):
-    told = [[(one.rule, one.locations) for one in run_rules(original, budget(original).total)]
-            for original in (read_original(handed(**{name: text.replace("on-fail=fence", "on-fail=ignore").replace(
+    told = [[(one.rule, one.locations) for one in run_rules(original, failover_budget(original).total)]
+            for original in (read_source_config(handed(**{name: text.replace("on-fail=fence", "on-fail=ignore").replace(
                 " meta migration", " op stop timeout=5 meta migration") for name, text in files.items()}), tools)
                 for tools in (None, TOOLS))]
     assert told[0] and told[0] == told[1]
@@ -73,7 +73,7 @@ def test_crmsh_reads_a_text_with_a_word_of_pacemaker_1():
 @in_image
 def test_what_crmsh_refuses_is_told_with_its_words_and_the_line_and_the_rest_is_read():
     text = CRM + "frobnicate the cluster\ncolocation c inf: g nobody\n"
-    original = read_original(handed(crm_txt=text, corosync_conf=COROSYNC), TOOLS)
+    original = read_source_config(handed(crm_txt=text, corosync_conf=COROSYNC), TOOLS)
     lines = len(text.splitlines())
     assert any(one.startswith(f"crm.txt:{lines - 1}: crmsh refuses it") and "frobnicate" in one
                for one in original.unread), original.unread
@@ -91,7 +91,7 @@ def test_what_crmsh_has_against_a_resource_that_is_there_is_said_and_nothing_is_
 
 @in_image
 def test_what_pcs_refuses_is_told_and_what_an_older_pcs_took_is_read():
-    original = read_original(handed(setup_sh=GFS + "pcs resource create x ocf:heartbeat:Nosuch op\n"), TOOLS)
+    original = read_source_config(handed(setup_sh=GFS + "pcs resource create x ocf:heartbeat:Nosuch op\n"), TOOLS)
     line = len(GFS.splitlines()) + 1
     assert any(place == f"setup.sh:{line}" and words.startswith("pcs refuses it") for place, words in original.outdated)
     project = make_project(handed(setup_sh=GFS + "pcs constraint colocation add fs-clone dlm-clone\n"), tools=TOOLS)
@@ -106,7 +106,7 @@ def test_a_cib_against_the_schema_is_told_with_its_line():
             '<crm_config/>\n<nodes/>\n<resources>\n<primitive id="a" class="ocf" provider="heartbeat" type="Dummy"\n'
             ' colour="red"/>\n</resources>\n<constraints/></configuration><status/></cib>\n')
     source = Source("cib.xml", text)
-    told = verified(TOOLS, source, read_crm(Draft("x", "x"), Source("x", "")), text)
+    told = verification_errors(TOOLS, source, read_crm(Draft("x", "x"), Source("x", "")), text)
     assert any(place.startswith("cib.xml:") and "schema" in words for place, words in told), told
 
 
@@ -129,7 +129,7 @@ def test_tools_that_fail_leave_it_to_our_reader_and_say_why():
 
 def test_a_crmsh_that_makes_nothing_is_no_cib():
     with pytest.raises(ToolsError, match="made no configuration"):
-        by_crm(Said(**{"cib.xml": "<cib><configuration/></cib>"}), Source("crm.txt", CRM), read_crm(
+        read_with_crmsh(Said(**{"cib.xml": "<cib><configuration/></cib>"}), Source("crm.txt", CRM), read_crm(
             Draft("x", "x"), Source("crm.txt", CRM)))
 
 
@@ -149,7 +149,7 @@ def test_what_only_a_running_cluster_could_answer_is_not_held_against_a_cib():
         def run(self, script, files):
             return {"made.verified": "warning: Stopping ip until one can be unfenced\nerror: ip: bad value\n"
                     "error: Either configure some or disable STONITH with the stonith-enabled option\n"}
-    told = verified(Tools(), Source("crm", ""), read_crm(Draft("x", "x"), Source("crm", "")), "<cib/>")
+    told = verification_errors(Tools(), Source("crm", ""), read_crm(Draft("x", "x"), Source("crm", "")), "<cib/>")
     assert told == [("crm", "crm_verify: ip: bad value")]
 
 
@@ -159,7 +159,7 @@ def test_what_later_commands_of_a_script_add_is_read_by_crmsh_too():
     script = "#!/bin/sh\ncrm configure <<EOC\n" + CRM + ("EOC\ncrm configure property maintenance-mode=true\n"
                                                          "crm node standby two\ncrm resource stop web\n")
     lines = script.splitlines()
-    original = read_original(handed(setup_sh=script, corosync_conf=COROSYNC), TOOLS)
+    original = read_source_config(handed(setup_sh=script, corosync_conf=COROSYNC), TOOLS)
     assert original.unread == []
     assert {lines[int(one.location.rpartition(":")[2]) - 1] for one in run_rules(original, 60.0)} == {
         "crm configure property maintenance-mode=true", "crm node standby two", "crm resource stop web"}

@@ -18,9 +18,9 @@ import pytest
 import yaml
 
 from fenceline.cli import main, make_parser
-from fenceline.config.adopt import tools
+from fenceline.config.source import tools
 from fenceline.config.adopt.acceptance import write_report
-from fenceline.config.adopt.handed import hand_over, of_sources
+from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert import shell
 from fenceline.config.convert.source import Source
@@ -44,7 +44,7 @@ def adopt(files):
 
 
 def project_of(files, **options):
-    return make_project(of_sources([Source(*file) for file in files.items()]), **options)
+    return make_project(classify_sources([Source(*file) for file in files.items()]), **options)
 
 
 def project_text(folder="a/b/out"):
@@ -179,7 +179,7 @@ def test_links_and_fifos_in_a_folder_are_reported_and_not_read(command, capsys):
 def test_a_link_within_the_folder_is_followed():
     write_input(Path("in"), {".store/crm.txt": CRM})
     Path("in/crm.txt").symlink_to(".store/crm.txt")
-    assert [file.kind for file in hand_over(["in"])] == ["crm"]
+    assert [file.kind for file in read_input_files(["in"])] == ["crm"]
 
 
 def test_links_and_devices_in_archives_are_not_read():
@@ -192,7 +192,7 @@ def test_links_and_devices_in_archives_are_not_read():
         link = zipfile.ZipInfo("link")
         link.external_attr = 0o120777 << 16
         archive.writestr(link, "marker")
-    assert [file.kind for file in hand_over(["in.zip", "in.tar"])] == ["crm", *["no text"] * 5]
+    assert [file.kind for file in read_input_files(["in.zip", "in.tar"])] == ["crm", *["no text"] * 5]
 
 
 @pytest.mark.parametrize("files", [
@@ -227,7 +227,7 @@ def tar_that_declares(size, kind):
 def test_archives_share_one_budget(content, message):
     Path("in.gz").write_bytes(content())
     with pytest.raises(FencelineError, match=message):
-        hand_over(["in.gz"])
+        read_input_files(["in.gz"])
 
 
 RULES = "".join(f'<rule id="r{n}"><rule id-ref="r{n + 1}"/><rule id-ref="r{n + 1}"/></rule>' for n in range(40))

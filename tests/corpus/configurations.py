@@ -10,10 +10,10 @@ import tempfile
 from pathlib import Path
 
 from fenceline.cli import main
-from fenceline.config.adopt.budget import budget
+from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.lint.diagnostic import run_rules
-from fenceline.config.adopt.handed import hand_over
-from fenceline.config.adopt.original import read_original
+from fenceline.config.source.input_files import read_input_files
+from fenceline.config.source.source_config import read_source_config
 from fenceline.core.errors import FencelineError
 from tests.corpus import ROOT
 
@@ -55,8 +55,8 @@ def _output(*arguments: str) -> str:
 
 def _diagnostics(names: list[str]) -> list[str]:
     try:
-        configuration = read_original(hand_over(names))
-        diagnostics = run_rules(configuration, budget(configuration).total)
+        configuration = read_source_config(read_input_files(names))
+        diagnostics = run_rules(configuration, failover_budget(configuration).total)
     except FencelineError:
         return ["refused"]
     return [f"{diagnostic.rule} {' '.join(diagnostic.locations)}" for diagnostic in diagnostics]

@@ -3,8 +3,8 @@
 import pytest
 
 from fenceline.config.lint.diagnostic import run_rules
-from fenceline.config.adopt.handed import of_sources
-from fenceline.config.adopt.original import read_original
+from fenceline.config.source.input_files import classify_sources
+from fenceline.config.source.source_config import read_source_config
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pcsconfig import read_config
@@ -152,7 +152,7 @@ def test_all_of_it_is_read(text):
 def test_what_it_hides_is_found_at_its_line(text):
     """The second node has no device; in the two the line of the delay is another."""
     text = text.replace("(id:location-g-b)", "(id:cli-prefer-g)").replace("(id: location-g-b)", "(id: cli-prefer-g)")
-    told = run_rules(read_original(of_sources([source("config.txt", text)])), 60.0)
+    told = run_rules(read_source_config(classify_sources([source("config.txt", text)])), 60.0)
     line = next(number for number, one in enumerate(text.splitlines(), 1) if "cli-prefer" in one)
     assert [one.location for one in told if one.rule == "left-ban"] == [f"config.txt:{line}"]
     assert any("no device fences b" in one.message for one in told)
@@ -161,7 +161,7 @@ def test_what_it_hides_is_found_at_its_line(text):
 def test_a_default_may_have_its_id_behind_it():
     """With --full."""
     text = NEW.replace("resource-stickiness=10", "resource-stickiness=10 (id: build-resource-stickiness)")
-    assert read_original(of_sources([source("config.txt", text)])).cib.defaults["resource-stickiness"][0] == "10"
+    assert read_source_config(classify_sources([source("config.txt", text)])).cib.defaults["resource-stickiness"][0] == "10"
 
 
 def test_what_is_not_understood_is_a_note():
@@ -174,7 +174,7 @@ def test_what_is_not_understood_is_a_note():
 @pytest.mark.parametrize("lost", ["        monitor: v-m\n", "    Resource: d (class=ocf provider=linbit type=drbd)\n"])
 def test_a_line_that_is_missing_is_no_traceback(lost):
     """Found by spoilt texts."""
-    assert make_project(of_sources([source("c", NEW.replace(lost, ""))])).topology.services
+    assert make_project(classify_sources([source("c", NEW.replace(lost, ""))])).topology.services
 
 
 def test_constraints_without_roles():

@@ -266,7 +266,7 @@ _SIGNALS = re.compile(r"\bos\.(kill|killpg|waitpid|waitid)\(|\.(terminate|kill)\
 def test_nobody_else_on_the_host_kills():
     found = [name for name, path in MODULES.items() if _SIGNALS.search(path.read_text())]
     # what runs inside of a guest, or of its image, has a process table of its own
-    assert set(found) == {"fenceline.config.adopt.ownwords", "fenceline.guest.service_processes",
+    assert set(found) == {"fenceline.config.source.tool_readers", "fenceline.guest.service_processes",
                           "fenceline.machines.process"}
 
 

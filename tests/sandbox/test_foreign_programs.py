@@ -12,8 +12,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.config.adopt.ownwords import _CRM
-from fenceline.config.adopt.tools import find_tools
+from fenceline.config.source.tool_readers import _CRM_SCRIPT
+from fenceline.config.source.tools import find_tools
 from fenceline.machines import process, rootfs
 from fenceline.model.guest import Guest
 from fenceline.observe.command import CommandDialogue
@@ -28,7 +28,7 @@ needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 @needs_tools
 def test_a_command_injected_into_crmsh_has_no_privileges():
     injected = "id -u; grep CapEff /proc/self/status; test -w /proc/sys/kernel/core_pattern || echo read-only"
-    files = TOOLS.run(_CRM, {"crm.txt": "primitive p 'ocf:heartbeat:Dummy;sh${IFS}injected>report;'\n",
+    files = TOOLS.run(_CRM_SCRIPT, {"crm.txt": "primitive p 'ocf:heartbeat:Dummy;sh${IFS}injected>report;'\n",
                              "injected": injected})
     assert files["report"].split() == ["65534", "CapEff:", "0000000000000000", "read-only"]
 
@@ -43,7 +43,7 @@ def test_a_link_left_by_the_tools_returns_no_host_file(markers):
 @needs_tools
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_killed_tools_leave_no_configuration_and_no_process(tmp_path, number):
-    program = "from fenceline.config.adopt.tools import find_tools; find_tools().run('sleep 60', {'crm.txt': 'password'})"
+    program = "from fenceline.config.source.tools import find_tools; find_tools().run('sleep 60', {'crm.txt': 'password'})"
     TOOLS.run("true", {})  # unpacks the image
     with subprocess.Popen([sys.executable, "-c", program], env={**os.environ, "TMPDIR": str(tmp_path)}) as adopt:
         def running_script() -> list[int]:

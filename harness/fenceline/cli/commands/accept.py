@@ -16,19 +16,19 @@ def adopt(args: argparse.Namespace) -> int:
     Raises:
         FencelineError: the files are no whole cluster, or something is in the way; nothing was written then.
     """
-    from fenceline.config.adopt.handed import hand_over, not_read
+    from fenceline.config.source.input_files import read_input_files, unread_messages
     from fenceline.config.adopt.project import make_project
-    from fenceline.config.adopt.tools import find_tools
+    from fenceline.config.source.tools import find_tools
     from fenceline.config.convert.limits import bounded
     from fenceline.core.masking import mask, masked_errors, one_line
 
     tools = find_tools()
     with masked_errors(), bounded(", ".join(args.files)):
-        files = hand_over(args.files)
+        files = read_input_files(args.files)
         project = make_project(files, args.name, args.budget, frozenset(args.stand_in), tools)
     folder = Path(args.into) if args.into else _default_folder(project.topology.name)
     project.write(folder)
-    lines = not_read(file.source for file in files)
+    lines = unread_messages(file.source for file in files)
     for one in project.findings:
         lines += [f"{one.location}: {'' if not one.is_note else 'worth knowing: '}{one.message}",
                   f"    {one.rule}; {one.reference}; shown by: {one.shown_by}"]
@@ -37,7 +37,7 @@ def adopt(args: argparse.Namespace) -> int:
     stood_in, left_out = (len(project.fates.all(kind)) for kind in ("stood in", "left out"))
     lines += [f"{mistakes or 'no'} finding{'s' * (mistakes != 1)}; {stood_in} stood in for, {left_out} left out, "
               f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
-              f"failover budget: {project.budget.shown()}"]
+              f"failover budget: {project.budget.explanation()}"]
     print(mask("\n".join(map(one_line, lines))))
     say(f"next:\n  cd {folder}\n  fenceline accept          # the report; or: pytest features/")
     return 0

@@ -19,13 +19,13 @@ def import_files(args: argparse.Namespace) -> int:
     Raises:
         FencelineError: a file can't be read, or describes no cluster that could be run.
     """
-    from fenceline.config.adopt.unpacked import sources_at
+    from fenceline.config.source.archives import read_sources
     from fenceline.config.convert.checked import topology_of
     from fenceline.config.convert.combine import import_sources
     from fenceline.config.convert.secret_search import without_secrets
 
     with masked_errors(), bounded(", ".join(args.files)):
-        sources, lost = without_secrets(sources_at(args.files)), []
+        sources, lost = without_secrets(read_sources(args.files)), []
         if [one.name for one in sources] != args.files:
             sources, lost = _unpacked(sources, args.files)
         found = import_sources(sources, args.name)
@@ -42,11 +42,11 @@ def import_files(args: argparse.Namespace) -> int:
 def _unpacked(sources: Sequence[Source], paths: Sequence[str]) -> tuple[list[Source], list[tuple[str, str]]]:
     """(the files of a cluster that are in folders and archives, of several nodes those of the first, [(another one, why
     it is not read)])."""
-    from fenceline.config.adopt.handed import NO_TEXT, of_unpacked
-    from fenceline.config.adopt.newest import newest
+    from fenceline.config.source.input_files import NO_TEXT, classify_unpacked
+    from fenceline.config.source.file_selection import select_files
     from fenceline.config.convert.kinds import IMPORTERS
 
-    files, same_elsewhere = newest(of_unpacked(sources, paths))
+    files, same_elsewhere = select_files(classify_unpacked(sources, paths))
     lost = [(one.name, one.source.why if one.kind == NO_TEXT else "no cluster's own file") for one in files
             if one.kind not in IMPORTERS]
     found: dict[str, list[Source]] = {}

@@ -8,10 +8,10 @@ import signal
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from fenceline.config.adopt.budget import Budget
+from fenceline.config.source.failover_budget import Budget
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.lint.diagnostic import Diagnostic
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, create_file
 from fenceline.model.topology import Topology

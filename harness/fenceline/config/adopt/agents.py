@@ -6,8 +6,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field, replace
 
-from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.cib_view import Primitive
+from fenceline.config.source.source_config import SourceConfig
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,8 +44,8 @@ _FIRST_PORT = 7001
 
 def _told_port(config: SourceConfig, word: str, otherwise: int) -> int:
     """The port that a daemon's own file says it listens on."""
-    for one in config.own:
-        if word in (one.on_node or one.name):
+    for one in config.service_files:
+        if word in (one.path_on_node or one.name):
             match = re.search(r"^\s*listen\s+(?:[\d.*]+:)?(\d{2,5})\b", one.source.text, re.MULTILINE | re.IGNORECASE)
             if match:
                 return int(match[1])
@@ -84,7 +84,7 @@ def _known_port(type_: str) -> int:
 def ports(config: SourceConfig, real: dict[str, Software]) -> dict[str, int]:
     """Where each resource listens: those that are ``real`` where they do, a stand-in on the port that its files or its
     name tell, or one of our own. 0 for what listens nowhere."""
-    behind = [int(port) for one in config.own
+    behind = [int(port) for one in config.service_files
               for port in re.findall(r"proxy_pass\s+https?://(?:127\.0\.0\.1|localhost):(\d{1,5})", one.source.text)]
     found = {name: one.port for name, one in real.items()}
     own = _FIRST_PORT

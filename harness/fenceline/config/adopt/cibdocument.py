@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from xml.etree import ElementTree as ET
 
-from fenceline.config.adopt.cibview import Cib
+from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.convert.xmltree import Element
 from fenceline.core.errors import FencelineError

@@ -8,9 +8,9 @@ from typing import Any
 
 from fenceline.config.adopt.bmc import USER, speak
 from fenceline.config.adopt.cibdocument import document
-from fenceline.config.adopt.cibview import Primitive, copied
+from fenceline.config.source.cib_view import Primitive, deep_copy
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.fencetimes import ADDRESS, ASK_ONLY, BY_KEYS, SPEAK_IPMI, fencing_seconds, hosts, is_sbd
+from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, NON_ISOLATING_AGENTS, RESERVATION_AGENTS, IPMI_AGENTS, minimum_fencing_s, fence_targets, is_sbd
 from fenceline.config.adopt.outlets import AGENT
 from fenceline.config.adopt.project_paths import is_active, is_guest_path
 from fenceline.config.adopt.shape import Shape
@@ -39,7 +39,7 @@ class CibWriter:
         self.setup: list[str] = []
         self._agents: dict[str, dict[str, str]] = {}
         self._waits: dict[str, float] = {}
-        root = copied(self._cib.original)
+        root = deep_copy(self._cib.as_written)
         self._operations(root)
         self._devices(root)
         self._addresses(root)
@@ -51,7 +51,7 @@ class CibWriter:
         self._bundles(root)
         self._unsaid(root)
         self._no_mirrors(root)
-        for pair, kind, what in self._cib.outdated:
+        for pair, kind, what in self._cib.obsolete_properties:
             self._fates.say(self._cib.at(pair), kind, what)
         self._stand_ins()
         self.text = document(root, self._cib, fates)
@@ -63,7 +63,7 @@ class CibWriter:
                 for outer in root.walk():
                     outer.children = [inner for inner in outer.children if inner.tag != "primitive"
                                       or inner.get("id") != one.id]
-                self._fates.say(one.place, "left out", f"{one.id}: a node that only runs pacemaker_remote is not here: "
+                self._fates.say(one.location, "left out", f"{one.id}: a node that only runs pacemaker_remote is not here: "
                                                        "what it may run, members run")
             elif "remote-node" in one.meta:
                 for block in _find(root, one.id).all("meta_attributes"):
@@ -115,23 +115,23 @@ class CibWriter:
         for device in self._cib.devices:
             element = _find(root, device.id)
             if is_sbd(device):
-                self._fates.say(device.place, "kept", f"{device.id}: SBD, its disks are LUNs")
+                self._fates.say(device.location, "kept", f"{device.id}: SBD, its disks are LUNs")
                 continue
             if device.type in TOYS:
-                self._fates.say(device.place, "kept", f"{device.id}: {device.type} itself: it makes no node safe here "
+                self._fates.say(device.location, "kept", f"{device.id}: {device.type} itself: it makes no node safe here "
                                                       "either")
                 continue
-            if device.type in ASK_ONLY:
+            if device.type in NON_ISOLATING_AGENTS:
                 self._ask_only(element, device)
                 continue
-            if self._shape.fencing.by_keys and device.type in BY_KEYS:
+            if self._shape.fencing.by_keys and device.type in RESERVATION_AGENTS:
                 self._reserve(element, device)
                 continue
-            told = hosts(device)
+            told = fence_targets(device)
             machines = [self._shape.layout.machine(host) for host in told]
             if device.id in self._shape.outlets.units:
                 self._plug(element, device)
-            elif device.type in SPEAK_IPMI and len(told) == 1 and machines[0]:
+            elif device.type in IPMI_AGENTS and len(told) == 1 and machines[0]:
                 self._reach(element, device, machines[0])
             else:
                 self._stand_in_device(element, device, [(host, machine) for host, machine in
@@ -140,13 +140,13 @@ class CibWriter:
     def _ask_only(self, element: Element, device: Primitive) -> None:
         """Agents that switch nothing are themselves: a kernel dump that never comes, hosts that answer a ping."""
         if device.type == "fence_kdump":
-            self._fates.say(device.place, "kept", f"{device.id}: no node here sends a kernel dump: it fails when its "
+            self._fates.say(device.location, "kept", f"{device.id}: no node here sends a kernel dump: it fails when its "
                                                   "time is over, and the next level is tried")
             return
         for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
             if pair.get("name") == "ping_targets":
                 pair.attributes["value"] = "127.0.0.1"
-        self._fates.say(device.place, "stood in", f"{device.id}: the hosts that it pings are not here: they answer")
+        self._fates.say(device.location, "stood in", f"{device.id}: the hosts that it pings are not here: they answer")
 
     def _reserve(self, element: Element, device: Primitive) -> None:
         """Reservations of the disks that it names, where we know them; else of all."""
@@ -158,7 +158,7 @@ class CibWriter:
             block.children = [one for one in block.children if one.get("name") not in ("devices", "key", "logfile")]
         add_pairs(element, "instance_attributes", [("devices", ",".join(mine))], element.line)
         how = "itself" if device.type == "fence_scsi" else "fence_scsi here, as the disks have one path"
-        self._fates.say(device.place, "kept", f"{device.id}: {device.type} is {how}: it takes {', '.join(mine)} from a "
+        self._fates.say(device.location, "kept", f"{device.id}: {device.type} is {how}: it takes {', '.join(mine)} from a "
                                               "lost node, and leaves it its power and its addresses")
 
     def _reach(self, element: Element, device: Primitive, machine: str) -> None:
@@ -167,7 +167,7 @@ class CibWriter:
         for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
             if pair.get("name") == "hostname" and device.type.startswith("external/"):
                 continue  # the node's name, by which the cluster asks
-            if pair.get("name") in ADDRESS:
+            if pair.get("name") in ADDRESS_PARAMETERS:
                 if not is_there:
                     pair.attributes["value"] = f"@bmc {machine}@"
             elif pair.get("name") in USER:
@@ -175,7 +175,7 @@ class CibWriter:
             elif pair.get("name") in ("passwd_script", "password_script"):
                 pair.attributes["name"] = pair.get("name").removesuffix("_script")  # nothing of it is handed over
         told = (f"{machine} at its address; its" if is_there else f"{machine}; its address,") + " user and password"
-        self._fates.say(device.place, "kept", f"{device.id}: {device.type} reaches the virtual BMC of {told} are the "
+        self._fates.say(device.location, "kept", f"{device.id}: {device.type} reaches the virtual BMC of {told} are the "
                                               "fabric's own")
 
     def _plug(self, element: Element, device: Primitive) -> None:
@@ -194,7 +194,7 @@ class CibWriter:
         blocks[0].children += [Element("nvpair", {"name": name, "value": value}, element.line)
                                for name, value in own.items()]
         kept = device.type == AGENT
-        self._fates.say(device.place, "kept" if kept else "stood in",
+        self._fates.say(device.location, "kept" if kept else "stood in",
                         f"{device.id}: {'' if kept else f'{device.type} is {AGENT} here: '}the same outlets of "
                         f"the unit {unit} of ours; a node is off when all of its outlets are")
 
@@ -209,9 +209,9 @@ class CibWriter:
             for plug in mapped.get(host, "").split(","):
                 if plug:
                     plugs[plug] = machine
-        wait = fencing_seconds(self._shape.original, device)[0] / 2 - 1.0
+        wait = minimum_fencing_s(self._shape.original, device)[0] / 2 - 1.0
         self._waits[device.type] = max(self._waits.get(device.type, 0.0), wait)
-        self._fates.say(device.place, "stood in", f"{device.id}: {device.type} is an agent of ours under that name, "
+        self._fates.say(device.location, "stood in", f"{device.id}: {device.type} is an agent of ours under that name, "
                         "which reaches the virtual BMCs; id, host list, delays, levels and operations are the same, a "
                         f"reboot takes {2 * (wait + 1.0):g} s more than the switching")
 
@@ -295,7 +295,7 @@ class CibWriter:
         made = self._shape.standins
         for one in self._cib.primitives:
             if is_active(one.type) or is_active(one.provider):
-                raise FencelineError(f"{one.place}: a stub for {one.agent} would be a file that pytest runs on the "
+                raise FencelineError(f"{one.location}: a stub for {one.agent} would be a file that pytest runs on the "
                                      "host: rename the agent")
         if made:
             self.files[PROGRAM] = (SERVER, 0o755)
@@ -321,7 +321,7 @@ class CibWriter:
         if one.kind in ("systemd", "lsb", "service"):
             self.files[f"/etc/systemd/system/{one.type}.service"] = (unit(made), 0o644)
             if one.kind != "systemd":
-                self._fates.say(one.place, "stood in", f"{one.id}: as a unit")
+                self._fates.say(one.location, "stood in", f"{one.id}: as a unit")
         else:
             self.files[f"/usr/lib/ocf/resource.d/{one.provider or 'heartbeat'}/{one.type}"] = (STANDIN, 0o755)
 

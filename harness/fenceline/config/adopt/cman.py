@@ -8,9 +8,9 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fenceline.config.adopt.cibview import Cib
+from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.original import File, SourceConfig
+from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.convert.cibbuild import CibBuilder, Word, add, add_operation, add_pairs
 from fenceline.config.convert.cibvalues import seconds, shown
 from fenceline.config.convert.cman import membership
@@ -64,7 +64,7 @@ def on_pacemaker(config: SourceConfig, fates: Fates) -> SourceConfig:
             told = [shown(word, value) for word, value in one.attributes.items() if word not in known]
             if told:
                 fates.say(source.at(one.line), "left out", f"<{one.tag}> {', '.join(told)}")
-    return replace(config, cib=Cib(source, made.root), corosync=File(source, membership(root)))
+    return replace(config, cib=Cib(source, made.root), corosync=BlockFile(source, membership(root)))
 
 
 def _devices(made: CibBuilder, root: Element, members: dict[str, Element]) -> None:

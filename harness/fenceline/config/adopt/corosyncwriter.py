@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.layout import Layout
-from fenceline.config.adopt.original import File
+from fenceline.config.source.source_config import BlockFile
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.votequorum import QUORUM_HOST
 from fenceline.model.addressing import address
@@ -17,7 +17,7 @@ _LOGGING = ("logging {", "    to_logfile: yes", "    logfile: /var/log/corosync/
             "    timestamp: hires", "}")
 
 
-def corosync_text(corosync: File, layout: Layout, topology: Topology, fates: Fates) -> str:
+def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, fates: Fates) -> str:
     """The file that the members run."""
     lines: list[str] = []
     for block in corosync.root.body or ():
@@ -38,7 +38,7 @@ def corosync_text(corosync: File, layout: Layout, topology: Topology, fates: Fat
     return "\n".join([*lines, *_LOGGING]) + "\n"
 
 
-def _nodelist(corosync: File, layout: Layout, topology: Topology, fates: Fates) -> Iterator[str]:
+def _nodelist(corosync: BlockFile, layout: Layout, topology: Topology, fates: Fates) -> Iterator[str]:
     """The members, for a file of Corosync 1 or of multicast, which finds them by its networks."""
     fates.say(corosync.source.name, "stood in", "no nodelist: the members are listed, at addresses of these networks; "
                                                 "transport knet in the place of multicast")
@@ -53,7 +53,7 @@ def _nodelist(corosync: File, layout: Layout, topology: Topology, fates: Fates) 
     yield "}"
 
 
-def _block(block: Directive, corosync: File, layout: Layout, topology: Topology, fates: Fates,
+def _block(block: Directive, corosync: BlockFile, layout: Layout, topology: Topology, fates: Fates,
            depth: int) -> Iterator[str]:
     indent = "    " * depth
     listed = any(True for _ in corosync.root.all("nodelist"))

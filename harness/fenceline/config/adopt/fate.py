@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-from fenceline.config.adopt.handed import SERVICE, InputFile
+from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 from fenceline.core.masking import one_line
 
 Kind = Literal["kept", "stood in", "translated", "left out"]
@@ -45,7 +45,7 @@ class Fates:
         for number, text in enumerate(file.source.text.splitlines(), 1):
             if not text.strip():
                 continue
-            if file.kind == SERVICE and usual == "left out":
+            if file.kind == SERVICE_FILE and usual == "left out":
                 text = "..."
             if text.lstrip()[:1] in ("#", "!") or text.lstrip().startswith("<!--"):
                 found.append((number, text, "comment", ""))

@@ -7,7 +7,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from fenceline.config.adopt.budget import Budget
+from fenceline.config.source.failover_budget import Budget
 from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.core.masking import one_line
 from fenceline.judge.faultlog import serves_clients
@@ -46,7 +46,7 @@ def feature(topology: Topology, budget: Budget, findings: list[Diagnostic]) -> s
     lines = [f"Feature: {topology.name}, its acceptance",
              "  Made by `fenceline adopt` of what the cluster offers; change it as you like. Beside what a scenario",
              "  names, every promise is judged over its whole run.",
-             f"  Budget: {budget.shown()}.", ""]
+             f"  Budget: {budget.explanation()}.", ""]
     for one, shown in _showing(topology, budget, findings):
         lines += [f"  # shows {told.location}: {told.rule}" for told in shown]
         lines += [f"  @acceptance{''.join(f' @{tag}' for tag in one.tags)}", f"  Scenario: {one.title}",

@@ -6,12 +6,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.adopt.advice import CUTS
-from fenceline.config.adopt.cibview import Cib
+from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
+from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.fencetimes import ASK_ONLY, BY_KEYS, delays, is_sbd, msgwait
+from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVATION_AGENTS, fencing_delays_s, is_sbd, msgwait_s
 from fenceline.config.adopt.layout import Layout
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.outlets import Outlets
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.core.errors import FencelineError
@@ -37,8 +37,8 @@ class Fencing:
         self._fates = fates
         self.luns: list[dict[str, Any]] = []
         self.links: dict[str, str] = {}
-        switching = {one.type for one in self._cib.devices} - set(ASK_ONLY)
-        self.by_keys = disks if switching and switching <= set(BY_KEYS) else []
+        switching = {one.type for one in self._cib.devices} - set(NON_ISOLATING_AGENTS)
+        self.by_keys = disks if switching and switching <= set(RESERVATION_AGENTS) else []
         self.raw = self._made()
 
     def _made(self) -> dict[str, Any]:
@@ -52,7 +52,7 @@ class Fencing:
         if action and action.value.lower() in ("off", "poweroff"):
             found["action"] = "off"
         names = self._layout.names
-        told = {names[name]: format_duration(wait) for name, wait in delays(self._original).items() if wait}
+        told = {names[name]: format_duration(wait) for name, wait in fencing_delays_s(self._original).items() if wait}
         if told and len(set(told.values())) + (len(told) < len(self._original.members)) > 1:
             found["delay"] = told
         found |= self._outlets.fencing()
@@ -61,7 +61,7 @@ class Fencing:
         elif uses_sbd(self._cib):
             found |= {"method": "sbd", "sbd": self._sbd(), "action": "reboot"}
         else:
-            found["cut_time"] = format_duration(CUTS)
+            found["cut_time"] = format_duration(POWER_OFF_DELAY_S)
         return found
 
     def _sbd(self) -> dict[str, Any]:
@@ -90,4 +90,4 @@ class Fencing:
             self.links[disk] = f"/dev/fenceline/{name}"
             self.luns.append({"name": name, "filesystem": None, "size": "16M"})
         return {"luns": [one["name"] for one in self.luns], "watchdog_timeout": format_duration(min(60.0, watchdog)),
-                "msgwait": format_duration(msgwait(self._original) or 2 * watchdog)}
+                "msgwait": format_duration(msgwait_s(self._original) or 2 * watchdog)}

@@ -10,10 +10,10 @@ import re
 from collections.abc import Collection
 from typing import Any
 
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.fencetimes import ADDRESS, SPEAK_IPMI, hosts
-from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
+from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS, fence_targets
+from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.draftparts import ELSEWHERE
 from fenceline.config.convert.names import identifier
@@ -122,7 +122,7 @@ class Layout:
     def vip(self, one: Primitive) -> ipaddress.IPv4Address | None:
         """The floating address of ``one``; None, said, where no network of the clients has it."""
         text = one.value("ip").split("/")[0]
-        place = one.parameters.get("ip", ("", one.place))[1]
+        place = one.parameters.get("ip", ("", one.location))[1]
         address = _ipv4(text)
         if address is None:
             nic = one.value("nic")
@@ -201,9 +201,9 @@ class Layout:
     @functools.cached_property
     def bmcs(self) -> dict[str, ipaddress.IPv4Address]:
         """{machine: the address of its BMC}, where the fabric can have those of all: in a network that is no other."""
-        told = {machine: address for device in self._original.cib.devices if device.type in SPEAK_IPMI
-                and len(whom := hosts(device)) == 1 and (machine := self.machine(whom[0])) is not None
-                and (address := _ipv4(next(filter(None, map(device.value, ADDRESS)), ""))) is not None}
+        told = {machine: address for device in self._original.cib.devices if device.type in IPMI_AGENTS
+                and len(whom := fence_targets(device)) == 1 and (machine := self.machine(whom[0])) is not None
+                and (address := _ipv4(next(filter(None, map(device.value, ADDRESS_PARAMETERS)), ""))) is not None}
         networks = {_network(address) for address in told.values()}
         others = [self.service or ELSEWHERE, *(network for network, _ in self._used() if network is not None)]
         can_be = (told.keys() == set(self.names.values()) and len(networks) == 1

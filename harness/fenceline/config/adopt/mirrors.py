@@ -6,9 +6,9 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.drbd import import_drbd
 from fenceline.config.convert.names import identifier
@@ -33,12 +33,12 @@ class Mirrors:
         self.none = frozenset(one.id for one in primitives if not is_pair or one.value("drbd_resource") in stacked)
         for one in primitives:
             if one.id in self.none:
-                fates.say(one.place, "stood in", f"{one.id}: DRBD has two replicas here: a stand-in that is promoted "
+                fates.say(one.location, "stood in", f"{one.id}: DRBD has two replicas here: a stand-in that is promoted "
                                                  "and demoted as it is" + ("" if is_pair else "; the disk is a LUN"))
-        self.names = {one.id: self._draft.mirror(one.value("drbd_resource", "r0"), one.place)
+        self.names = {one.id: self._draft.mirror(one.value("drbd_resource", "r0"), one.location)
                       for one in primitives if one.id not in self.none}
         if self.names and not config.drbd:
-            place = next(one.place for one in config.cib.resources if one.id in self.names)
+            place = next(one.location for one in config.cib.resources if one.id in self.names)
             fates.say(place, "stood in", "DRBD's own files are not handed over: its defaults, protocol C")
         self.raw: list[dict[str, Any]] = self._draft.raw["storage"].get("drbd", []) if is_pair else []
 
@@ -60,9 +60,9 @@ class Mirrors:
         name = self._draft.drbd_devices.get(device) or (identifier(named[1], "r") if named else None)
         if name is None:
             cib = self._original.cib
-            others = [other for bond in cib.constraints("rsc_colocation") for mine, other in cib.ties(bond)
-                      if mine == one.unit]
-            beside = {self.names[part.id] for other in others for part in cib.units.get(other, ())
+            others = [other for bond in cib.constraints("rsc_colocation") for mine, other in cib.dependencies(bond)
+                      if mine == one.top_level_id]
+            beside = {self.names[part.id] for other in others for part in cib.primitives_in.get(other, ())
                       if part.id in self.names}
             name = beside.pop() if len(beside) == 1 else None
         return next((mirror for mirror in self.raw if mirror["name"] == name),

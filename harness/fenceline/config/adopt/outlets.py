@@ -6,8 +6,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.fencetimes import hosts, is_sbd
+from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.adopt.layout import Layout
 from fenceline.config.convert.fencelevels import devices_in
 from fenceline.config.convert.names import identifier
@@ -80,5 +80,5 @@ def _plugs(device: Primitive) -> list[tuple[str, int]]:
         found += [(host, int(outlet)) for outlet in outlets.split(",") if re.fullmatch(r"[1-9]\d?", outlet)]
     own = device.value("port") or device.value("plug")
     if not found and re.fullmatch(r"[1-9]\d?", own):
-        found = [(host, int(own)) for host in hosts(device)]
+        found = [(host, int(own)) for host in fence_targets(device)]
     return [(host, outlet) for host, outlet in found if outlet <= 48]

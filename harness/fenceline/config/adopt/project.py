@@ -12,21 +12,21 @@ from typing import Any
 import yaml
 
 from fenceline.config.adopt.adopted import CONFIG, Project
-from fenceline.config.adopt.allow_lists import check_names
-from fenceline.config.adopt.budget import Budget, budget
+from fenceline.config.source.allow_lists import check_names
+from fenceline.config.source.failover_budget import Budget, failover_budget
 from fenceline.config.adopt.cibwriter import CibWriter
 from fenceline.config.adopt.cman import on_pacemaker
 from fenceline.config.adopt.corosyncwriter import corosync_text
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.feature import feature, shown_by
 from fenceline.config.lint.diagnostic import Diagnostic, run_rules
-from fenceline.config.adopt.handed import NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, InputFile, not_read
-from fenceline.config.adopt.original import OnlyMembersError, SourceConfig, read_original
-from fenceline.config.adopt.ownwords import verified
+from fenceline.config.source.input_files import NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE_FILE, InputFile, unread_messages
+from fenceline.config.source.source_config import MembershipOnlyError, SourceConfig, read_source_config
+from fenceline.config.source.tool_readers import verification_errors
 from fenceline.config.adopt.project_paths import inert, is_active, is_guest_path
 from fenceline.config.adopt.shape import Shape, check
 from fenceline.config.adopt.telling import telling
-from fenceline.config.adopt.tools import Tools, ToolsError
+from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.adopt.translated import translate
 from fenceline.config.convert.checked import topology_of
 from fenceline.config.convert.kinds import printed_by
@@ -72,7 +72,7 @@ def make_project(files: list[InputFile], name: str | None = None, given: str | N
         project = _adopt([replace(file, source=source) for file, source in zip(files, sources, strict=True)],
                          name, given, stood_in, tools)
     except FencelineError as error:
-        raise FencelineError("\n  ".join((error.message, *not_read(sources))), error.detail) from error
+        raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
     for file in files:
         if file.kind != NO_TEXT:
             project.files[f"{CONFIG}/{inert(file.name)}"] = (file.source.text, 0o600)
@@ -83,10 +83,10 @@ def _adopt(files: list[InputFile], name: str | None, given: str | None, stood_in
            tools: Tools | None) -> Project:
     """``make_project`` of ``files`` without secrets, and without ``config/``."""
     try:
-        config = read_original(files, tools)
-    except OnlyMembersError as error:
-        raise _with_findings(error, run_rules(error.original, _USUAL_BUDGET)) from error
-    its_budget = budget(config, given)
+        config = read_source_config(files, tools)
+    except MembershipOnlyError as error:
+        raise _with_findings(error, run_rules(error.config, _USUAL_BUDGET)) from error
+    its_budget = failover_budget(config, given)
     findings = [replace(one, text=one_line(one.message)) for one in run_rules(config, its_budget.total)]
     try:
         return _project(config, name, its_budget, findings, stood_in, tools)
@@ -104,7 +104,7 @@ def _with_findings(error: FencelineError, findings: list[Diagnostic]) -> Fenceli
 def _project(config: SourceConfig, name: str | None, its_budget: Budget, findings: list[Diagnostic],
              stood_in: frozenset[str], tools: Tools | None) -> Project:
     fates = Fates()
-    for same, why in config.same:
+    for same, why in config.skipped_files:
         fates.say(same, "left out", why)
     for text in config.unread:
         place, _, told = text.partition(": ")
@@ -121,10 +121,10 @@ def _project(config: SourceConfig, name: str | None, its_budget: Budget, finding
                                                       _blamed(running, findings))
     _own_files(running, fates, made)
     project = Project(config, topology, its_budget, findings, fates, questions)
-    project.refused = list(config.against)
+    project.refused = list(config.tool_warnings)
     if tools is not None and config.cib is not None:
         try:
-            project.refused += verified(tools, config.cib.source, config.cib.original, made["adopted/cib.xml"][0],
+            project.refused += verification_errors(tools, config.cib.source, config.cib.as_written, made["adopted/cib.xml"][0],
                                        made.get("adopted/corosync.conf", ("", 0))[0])
         except ToolsError as error:
             project.refused += [(config.cib.source.name, f"crm_verify could not be asked: {error}")]
@@ -151,7 +151,7 @@ def _data(project: Project) -> str:
              for kind in ("kept", "translated", "stood in", "left out")}
     return json.dumps(_masked({
         "topology": project.topology.name, "files": [one.name for one in project.original.files],
-        "budget": project.budget.total, "budget_shown": project.budget.shown(),
+        "budget": project.budget.total, "budget_shown": project.budget.explanation(),
         "findings": [told(one) for one in project.findings],
         "shows": {title: [told(one) for one in found] for title, found in shown_by(
             project.topology, project.budget, project.findings).items()},
@@ -179,7 +179,7 @@ def _line(config: SourceConfig, place: str) -> str:
 
 def _head(its_budget: Budget) -> str:
     return (f"# Made by `fenceline adopt`: what is promised of the cluster; adoption.md says where it is from.\n"
-            f"# failover_budget: {one_line(its_budget.shown())}\n")
+            f"# failover_budget: {one_line(its_budget.explanation())}\n")
 
 
 def _name(config: SourceConfig) -> str:
@@ -197,7 +197,7 @@ def _name(config: SourceConfig) -> str:
 def _of_a_cib(config: SourceConfig, name: str, its_budget: Budget, fates: Fates, stood_in: frozenset[str],
               blamed: frozenset[str]) -> tuple[dict[str, Any], dict[str, tuple[str, int]],
                                                list[tuple[str, str, str]], Topology]:
-    check_names(config.cib.source, config.cib.original)
+    check_names(config.cib.source, config.cib.as_written)
     check(config.cib)
     known = {one.id for one in config.cib.resources}
     if stood_in - known:
@@ -215,9 +215,9 @@ def _of_a_cib(config: SourceConfig, name: str, its_budget: Budget, fates: Fates,
         shape.questions.append((config.cib.source.name, "What does corosync.conf say of token, votes and links?",
                                 f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link: hand it "
                                 "over"))
-    if config.named_by:
+    if config.members_inferred_from:
         shape.questions.append((config.cib.source.name, "Who are the members? No file lists them.",
-                                f"{', '.join(config.members)}, as {config.named_by} name them"))
+                                f"{', '.join(config.members)}, as {config.members_inferred_from} name them"))
     for path, told in writer.files.items():
         made[f"adopted/files{path}"] = told
     setup = [*writer.setup, *_pages_setup(shape.volumes.pages), *_daemons_setup(config),
@@ -242,7 +242,7 @@ def _daemons_setup(config: SourceConfig) -> list[str]:
     if "nginx" in types:
         lines += ["mkdir -p /var/lib/nginx /var/log/nginx /etc/nginx/conf.d",
                   "printf 'add_header X-Node $hostname always;\\n' > /etc/nginx/conf.d/fenceline.conf"]
-        if any("nginx" in (one.on_node or "") for one in config.own):
+        if any("nginx" in (one.path_on_node or "") for one in config.service_files):
             lines.append("rm -f /etc/nginx/sites-enabled/default")
     return lines
 
@@ -283,13 +283,13 @@ def _tickets_setup(config: SourceConfig, fates: Fates) -> list[str]:
 
 def _own_files(config: SourceConfig, fates: Fates, made: dict[str, tuple[str, int]]) -> None:
     """Files of the services: where their first lines say that they are, they are there on every member."""
-    texts = with_throwaway_keys({one.name: one.source.text for one in config.files if one.kind == SERVICE})
+    texts = with_throwaway_keys({one.name: one.source.text for one in config.files if one.kind == SERVICE_FILE})
     for one in config.files:
         if one.kind in (SBD_DUMP, SBD_SETTINGS):
             fates.say(one.name, "translated", "said in fencing.sbd of the topology; the disks' headers are made so")
-        if one.kind != SERVICE:
+        if one.kind != SERVICE_FILE:
             continue
-        where = one.on_node or _named_in(config, one)
+        where = one.path_on_node or _named_in(config, one)
         if any(one.name == booth.name for booth, _, _ in booth_files(config)):
             fates.say(one.name, "left out", "there is one site here, and no booth: this site has all tickets")
             continue
@@ -316,6 +316,6 @@ def _named_in(config: SourceConfig, one: InputFile) -> str | None:
     """The path by which another file names it."""
     for other in config.files:
         for word in other.source.text.replace('"', " ").replace("'", " ").split():
-            if word.startswith("/") and PurePosixPath(word.rstrip(";")).name == one.base:
+            if word.startswith("/") and PurePosixPath(word.rstrip(";")).name == one.basename:
                 return word.rstrip(";")
     return None

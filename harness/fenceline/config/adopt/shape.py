@@ -7,16 +7,16 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from fenceline.config.adopt.advice import BOOTS, CLUSTER_FILESYSTEMS, GUESTS, STANDIN_STARTS
+from fenceline.config.source.agent_catalog import BOOT_TIME_S, CLUSTER_FILESYSTEMS, GUEST_AGENTS, STUB_START_TIMES_S
 from fenceline.config.adopt.agents import is_plain, ports, themselves
-from fenceline.config.adopt.budget import Budget
-from fenceline.config.adopt.cibview import Cib, Primitive
+from fenceline.config.source.failover_budget import Budget
+from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.layout import Layout
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.outlets import Outlets
-from fenceline.config.adopt.placing import bonds, domain, kept_down, together
+from fenceline.config.source.placement import service_relations, failover_domain, configured_down, colocated_services
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.adopt.standins import StandIn
 from fenceline.config.adopt.volumes import NFS, NFS_HOST, STORAGE_HOST, Volumes, monitor
@@ -49,9 +49,9 @@ class Shape:
         self._served: set[str] = set()
         self.raw: dict[str, Any] = {"name": identifier(name, "adopted"), "description": "adopted from "
                                     + ", ".join(one.name for one in config.files)[:200]}
-        self.raw["boot_time"] = format_duration(BOOTS)
+        self.raw["boot_time"] = format_duration(BOOT_TIME_S)
         self._ask(self.cib.source.name, "How long does a server take from its power-on until its kernel runs?",
-                  f"{BOOTS:g} s (boot_time)")
+                  f"{BOOT_TIME_S:g} s (boot_time)")
         self.volumes = Volumes(config, fates)
         services = self._services(budget)
         if not services:
@@ -86,7 +86,7 @@ class Shape:
         found |= {own: {"bmc": str(address)} for own, address in self.layout.bmcs.items()}
         helpers = {STORAGE_HOST: ("storage", "iscsi" in self.volumes.raw or uses_sbd(self.cib)),
                    NFS_HOST: ("storage", "nfs" in self.volumes.raw),
-                   QUORUM_HOST: ("quorum-device", self.original.has_device)}
+                   QUORUM_HOST: ("quorum-device", self.original.has_quorum_device)}
         found |= {name: {"role": role, "memory": "256M"} for name, (role, there) in helpers.items() if there}
         told = {self.layout.names[name]: self.layout.addresses(name) for name in self.original.members}
         for index, (name, node) in enumerate(found.items()):
@@ -99,7 +99,7 @@ class Shape:
     def _stack(self) -> dict[str, Any]:
         corosync = self.original.corosync
         quorum: dict[str, Any] = {"policy": "two_node" if self.original.is_two_node else "majority"}
-        if self.original.has_device:
+        if self.original.has_quorum_device:
             told = corosync.last("quorum", "device", "net", "algorithm")
             quorum = {"policy": "qdevice", "device": QUORUM_HOST,
                       "algorithm": told.value if told and told.value in ("ffsplit", "lms") else "ffsplit"}
@@ -116,7 +116,7 @@ class Shape:
             found["properties"] = {"placement-strategy": placement.value}
         if self.ids:
             found["ids"] = self.ids
-        if down := kept_down(self.original, self.layout):
+        if down := configured_down(self.original, self.layout):
             found["down"] = down
         return found
 
@@ -126,7 +126,7 @@ class Shape:
         cib = self.cib
         found: dict[str, Any] = {}
         own: dict[str, str] = {}
-        units = together(cib)
+        units = colocated_services(cib)
         stopped = {unit for unit, parts in units.items() if unit not in cib.clones and all(
             one.meta.get("target-role", ("", ""))[0].lower() == "stopped" for one in parts)}
         if stopped == units.keys() - cib.clones.keys():
@@ -141,11 +141,11 @@ class Shape:
             while name in found:
                 name = f"{name[:27]}-{len(found)}"
             if unit in stopped:
-                self.fates.say(parts[0].place, "kept", f"{unit} is stopped by hand: nobody asks it")
+                self.fates.say(parts[0].location, "kept", f"{unit} is stopped by hand: nobody asks it")
                 continue
             group = [part | {"of": one.id} for one in parts for part in self._part(one)]
-            promoted = list(self._promoted({one.unit for one in parts}, group))
-            waits = any(one.get("first-action") == "promote" and unit in {then for then, _ in cib.ties(one)}
+            promoted = list(self._promoted({one.top_level_id for one in parts}, group))
+            waits = any(one.get("first-action") == "promote" and unit in {then for then, _ in cib.dependencies(one)}
                         for one in cib.constraints("rsc_order"))
             group = [*promoted, *group] if waits else [*group, *promoted]
             if not any(part["kind"] in ("vip", "filesystem", "resource") for part in group):
@@ -153,14 +153,14 @@ class Shape:
             self._asked(group)
             if self._blamed & {one.id for one in parts}:
                 found = {name: {}, **found}
-            found[name] = {"group": group, "domain": domain(self.original, self.layout, parts),
+            found[name] = {"group": group, "domain": failover_domain(self.original, self.layout, parts),
                            "failover_budget": format_duration(budget.total)}
-            own |= {one.unit: name for one in parts}
+            own |= {one.top_level_id: name for one in parts}
             if name != unit:
                 self.ids[name] = unit
         for name in dict.fromkeys(own.values()):
             if "active" not in found[name]:
-                found[name] |= bonds(self.cib, name, own)
+                found[name] |= service_relations(self.cib, name, own)
         _without_circles(found)
         return found
 
@@ -169,14 +169,14 @@ class Shape:
         if not any(part["kind"] == "vip" for part in group) or any(part.get("port") for part in group):
             return
         told = [(points(one.get("score", "INFINITY")), *pair) for one in self.cib.constraints("rsc_colocation")
-                if one.get("with-rsc-role").lower() not in ("slave", "unpromoted") for pair in self.cib.ties(one)
-                if any(part.type.startswith("IPaddr") for part in self.cib.units.get(pair[0], ()))]
+                if one.get("with-rsc-role").lower() not in ("slave", "unpromoted") for pair in self.cib.dependencies(one)
+                if any(part.type.startswith("IPaddr") for part in self.cib.primitives_in.get(pair[0], ()))]
         for score, mine, other in told:
             # who only would like to be there leaves it to who must
             if mine in units and self.cib.is_promotable(other) and other not in self._served and 0 < score >= max(
                     best for best, _, its in told if its == other):
                 self._served.add(other)  # one address is enough to ask it
-                yield from (part | {"of": inner.id} for inner in self.cib.units.get(other, ())
+                yield from (part | {"of": inner.id} for inner in self.cib.primitives_in.get(other, ())
                             for part in self._part(inner) if part["kind"] == "resource" and part.get("port"))
                 return
 
@@ -190,10 +190,10 @@ class Shape:
                     list(self.volumes.mount(one))
                 continue
             group += [part for part in self._part(one) if part["kind"] == "filesystem" or part.get("port")]
-        inner = next((outer.get("id") for outer in parts[0].above if outer.tag == "group"), parts[0].id)
+        inner = next((outer.get("id") for outer in parts[0].parents if outer.tag == "group"), parts[0].id)
         name = identifier(inner, "service")
         if not group or self.cib.is_promotable(unit):
-            self.fates.say(parts[0].place, "kept", f"{unit} runs on every node; no client of ours asks it")
+            self.fates.say(parts[0].location, "kept", f"{unit} runs on every node; no client of ours asks it")
             return {}
         if name != inner:
             self.ids[name] = inner
@@ -214,7 +214,7 @@ class Shape:
             yield {"kind": "resource", "agent": one.agent, "port": known.port, "process": known.process,
                    "packages": list(known.packages), "ask": dict(known.ask), **monitor(one)}
         else:
-            yield from self._stand_in(one, [other for other in self.cib.units.get(one.unit, ())])
+            yield from self._stand_in(one, [other for other in self.cib.primitives_in.get(one.top_level_id, ())])
 
     def _is_plain(self, one: Primitive) -> bool:
         """Whether ``one`` is run as it is and has nothing to be watched: lock managers and shared volumes, too."""
@@ -226,7 +226,7 @@ class Shape:
     def _stand_in(self, one: Primitive, beside: list[Primitive]) -> Iterator[dict[str, Any]]:
         if one.kind != "ocf" and (twin := next((other for other in self.cib.resources if other.id in self.standins
                                                 and (other.kind, other.type) == (one.kind, one.type)), None)):
-            self.fates.say(one.place, "stood in", f"{one.id}: the same unit as {twin.id}: the same stand-in")
+            self.fates.say(one.location, "stood in", f"{one.id}: the same unit as {twin.id}: the same stand-in")
             yield {"kind": "resource", "agent": _agent(one), **monitor(one)}
             return
         mounts = [other.value("directory") for other in beside if other.type == "Filesystem"
@@ -234,20 +234,20 @@ class Shape:
                   and "ro" not in other.value("options").split(",")]
         port = self._ports.get(one.id, 0)
         stops = self._slow_stop(one)
-        own = self.layout.own_address() if one.type in GUESTS and port and one.cloned is None else None
-        made = self.standins[one.id] = StandIn(one.id, port, STANDIN_STARTS.get(one.type, 1.0) if port else 0.0, stops,
+        own = self.layout.own_address() if one.type in GUEST_AGENTS and port and one.clone is None else None
+        made = self.standins[one.id] = StandIn(one.id, port, STUB_START_TIMES_S.get(one.type, 1.0) if port else 0.0, stops,
                                                mounts[-1] if mounts and port else "-", f"{own}/24" if own else "-")
         where = f"listens on {port}, " if port else ""
         where += f"has the address {own}, " if own else ""
         writes = f"writes into {made.folder}, " if made.folder != "-" else ""
-        self.fates.say(one.place, "stood in", f"{one.id} ({one.agent}): a stand-in of the same id, operations and meta "
+        self.fates.say(one.location, "stood in", f"{one.id} ({one.agent}): a stand-in of the same id, operations and meta "
                                               f"attributes; {where}{writes}starts in {made.starts:g} s, stops in "
                                               f"{made.stops:g} s")
         if port:
-            self._ask(one.place, f"How long do the start and the stop of {one.id} take, and where does it listen?",
+            self._ask(one.location, f"How long do the start and the stop of {one.id} take, and where does it listen?",
                       f"starts in {made.starts:g} s, stops in {made.stops:g} s, port {port}")
         if own:
-            self._ask(one.place, f"Which address has {one.id}, and where does it listen?", f"{own}, port {port}")
+            self._ask(one.location, f"Which address has {one.id}, and where does it listen?", f"{own}, port {port}")
             yield {"kind": "vip", "address": str(own), **monitor(one)}
         part: dict[str, Any] = {"kind": "resource", "agent": _agent(one), **monitor(one)}
         if port:
@@ -257,7 +257,7 @@ class Shape:
 
     def _slow_stop(self, one: Primitive) -> float:
         """A database that is told to shut down slowly does."""
-        for own in self.original.own:
+        for own in self.original.service_files:
             if one.type in ("mariadb", "mysql", "mysqld") and re.search(
                     r"^\s*innodb_fast_shutdown\s*=\s*0", own.source.text, re.MULTILINE):
                 return 30.0
@@ -299,5 +299,5 @@ def check(cib: Cib) -> None:
     seen: set[str] = set()
     for one in cib.primitives:
         if one.id in seen or not one.id:
-            raise FencelineError(f"{one.place}: {one.id + ' is there twice' if one.id else 'a resource without an id'}")
+            raise FencelineError(f"{one.location}: {one.id + ' is there twice' if one.id else 'a resource without an id'}")
         seen.add(one.id)

@@ -36,9 +36,9 @@ def telling(project: Project) -> str:
     if project.refused:
         lines += ["## What the cluster's own tools say", ""] + [
             f"- `{place}`: {words}." for place, words in project.refused] + [""]
-    lines += ["## The failover budget", "", project.budget.shown() + ".", ""]
-    lines += [f"- {part.what}: {part.seconds:g} s{f' (`{part.place}`)' if part.place else ''}"
-              for part in project.budget.parts] + [""]
+    lines += ["## The failover budget", "", project.budget.explanation() + ".", ""]
+    lines += [f"- {part.label}: {part.seconds:g} s{f' (`{part.location}`)' if part.location else ''}"
+              for part in project.budget.terms] + [""]
     lines += ["Another one: `failover_budget` in the topology, or `fenceline adopt --budget`.", ""]
     lines += _promised(project)
     for kind, title in _WORDS:

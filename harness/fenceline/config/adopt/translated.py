@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from fenceline.config.adopt.advice import BOOTS
-from fenceline.config.adopt.budget import Budget
+from fenceline.config.source.agent_catalog import BOOT_TIME_S
+from fenceline.config.source.failover_budget import Budget
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.handed import SERVICE
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import SERVICE_FILE
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.convert.names import identifier
 from fenceline.config.convert.source import Source
@@ -26,7 +26,7 @@ def translate(config: SourceConfig, name: str, budget: Budget, fates: Fates) -> 
     """
     sources = _sources(config)
     draft = import_sources(sources, identifier(name, "adopted"))
-    for one in (one for one in config.files if one.kind != SERVICE):
+    for one in (one for one in config.files if one.kind != SERVICE_FILE):
         fates.say(one.name, "translated", "said in the topology, which makes a configuration of ours of it")
     for note in draft.notes:
         place, _, text = note.partition(": ")
@@ -34,7 +34,7 @@ def translate(config: SourceConfig, name: str, budget: Budget, fates: Fates) -> 
         fates.say(place, "left out" if lost else "stood in", text)
     for one in draft.raw["services"].values():
         one["failover_budget"] = format_duration(budget.total)
-    draft.raw["boot_time"] = format_duration(BOOTS)
+    draft.raw["boot_time"] = format_duration(BOOT_TIME_S)
     if config.keepalived:
         _as_the_directors_say(config, draft.raw)
     return draft.raw

@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import Any
 
-from fenceline.config.adopt.advice import CLUSTER_FILESYSTEMS
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.mirrors import Mirrors
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.convert.mounts import nfs_options
 from fenceline.config.convert.names import identifier
@@ -61,7 +61,7 @@ class Volumes:
         again = device in self._names and fstype not in CLUSTER_FILESYSTEMS
         is_plain = is_guest_path(where) and re.fullmatch(r"[A-Za-z0-9/_.-]+", where)
         if not is_plain or where in self.mounts or again:
-            self.fates.say(one.place, "left out", f"{one.id}: {where or 'no directory'}: not watched; it is run")
+            self.fates.say(one.location, "left out", f"{one.id}: {where or 'no directory'}: not watched; it is run")
             return
         part = {"kind": "filesystem", "mountpoint": where, "options": one.value("options") or "defaults",
                 "monitor_depth": 0, **monitor(one)}
@@ -74,7 +74,7 @@ class Volumes:
                 nfs.setdefault("version", version)  # what the server offers; the client's options are in the CIB
                 if version == "3" and "nolock" not in one.value("options"):
                     self.parameters[one.id]["options"] = f"{one.value('options')},nolock"
-            self.fates.say(one.parameters.get("device", ("", one.place))[1], "stood in",
+            self.fates.say(one.parameters.get("device", ("", one.location))[1], "stood in",
                            f"{device}: the export {name} of the machine {NFS_HOST}")
             self.mounts[where] = {**part, "export": name}
             yield self.mounts[where]
@@ -86,7 +86,7 @@ class Volumes:
                     self.links[device] = own
                 if fstype in ("ext3", "ext4", *CLUSTER_FILESYSTEMS):
                     mirror["filesystem"] = fstype
-                    if one.cloned is not None and fstype in CLUSTER_FILESYSTEMS:
+                    if one.clone is not None and fstype in CLUSTER_FILESYSTEMS:
                         mirror["dual_primary"] = True
                 else:
                     self._as_ext4(one, device, fstype)
@@ -107,14 +107,14 @@ class Volumes:
         if fstype not in ("ext3", "ext4"):
             self._as_ext4(one, device, fstype)
         self.mounts[where] = {**part, "lun": name}
-        self.fates.say(one.parameters.get("device", ("", one.place))[1], "stood in",
+        self.fates.say(one.parameters.get("device", ("", one.location))[1], "stood in",
                        f"{device}: a LUN of the machine {STORAGE_HOST} under this name")
         yield self.mounts[where]
 
     def _as_ext4(self, one: Primitive, device: str, fstype: str) -> None:
         """What is on a disk and can't be had is ext4, in the CIB too."""
         self.parameters[one.id] = {"fstype": "ext4"}
-        self.fates.say(one.parameters.get("fstype", ("", one.place))[1], "stood in",
+        self.fates.say(one.parameters.get("fstype", ("", one.location))[1], "stood in",
                        f"{fstype or 'what is'} on {device}: ext4 in its place")
 
     def _shared(self, one: Primitive, device: str, where: str, fstype: str) -> str:
@@ -126,12 +126,12 @@ class Volumes:
         if volume is not None:
             lun["clustered_lvm"] = True
             self.parameters[volume.id] = {"vgname": f"@group {where}@", "lvname": f"@volume {where}@"}
-            self.fates.say(volume.place, "stood in", f"the volume group {volume.value('vgname')} has another name, "
+            self.fates.say(volume.location, "stood in", f"the volume group {volume.value('vgname')} has another name, "
                                                      f"on the LUN {name} of {STORAGE_HOST}")
         self.parameters[one.id] = {"device": f"@device {where}@"}
         self.luns().append(lun)
         self.pages[where] = dict(_pages(self._original, where, self.fates))
-        self.fates.say(one.parameters.get("device", ("", one.place))[1], "stood in",
+        self.fates.say(one.parameters.get("device", ("", one.location))[1], "stood in",
                        f"{device}: {fstype} on the LUN {name}")
         return name
 
@@ -153,7 +153,7 @@ def monitor(one: Primitive) -> dict[str, str]:
 def _pages(config: SourceConfig, mountpoint: str, fates: Fates) -> Iterator[tuple[str, str]]:
     """Files that a daemon's own configuration wants to find below ``mountpoint``: a page at its root, the folders of
     its logs."""
-    for own in config.own:
+    for own in config.service_files:
         for match in re.finditer(r"^[ \t]*(\w+)\s+[\"']?(/[\w./-]+)", own.source.text, re.MULTILINE):
             word, path = match.groups()
             inside = PurePosixPath(path)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Cib
+from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibbuild import logical_lines
 
 _NOTHING = "no scenario: nobody asks as another user"
@@ -19,8 +19,8 @@ _USER = re.compile(r"^user\s+([\w.-]+)((?:\s+role:[\w.-]+)+)")
 
 def _told(cib: Cib) -> tuple[dict[str, str], list[tuple[str, str, str]]]:
     """({role: where it is made}, [(user, a role of his, the place)])"""
-    made = {one.get("id"): cib.at(one) for block in cib.original.all("acls") for one in block.all("acl_role")}
-    used = [(one.get("id"), role.get("id"), cib.at(role)) for block in cib.original.all("acls")
+    made = {one.get("id"): cib.at(one) for block in cib.as_written.all("acls") for one in block.all("acl_role")}
+    used = [(one.get("id"), role.get("id"), cib.at(role)) for block in cib.as_written.all("acls")
             for one in block.all("acl_target", "acl_group") for role in one.all("role")]
     for number, line in logical_lines(cib.source) if not made and cib.source.text.lstrip()[:1] != "<" else ():
         made |= dict.fromkeys(_ROLE.findall(line), cib.source.at(number))
@@ -39,5 +39,5 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(place, message=f"{name}: there is no role {role}{there}: Pacemaker refuses the configuration")
     if made and used and not config.cib.is_on("enable-acl", "acl enable" in config.cib.source.text):
         told = config.option("enable-acl")
-        yield diagnostic_at(told.place if told else next(iter(made.values())), is_note=told is None,
+        yield diagnostic_at(told.location if told else next(iter(made.values())), is_note=told is None,
                  message="enable-acl is not on: nobody looks at the roles: each user of the group haclient may do all")

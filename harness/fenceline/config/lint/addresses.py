@@ -6,11 +6,11 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.advice import ADDRESSES, STORAGE, WEB
-from fenceline.config.adopt.cibview import Cib, Primitive
+from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
+from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig, nodes_of
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.needs import NO_SERVICE
@@ -62,10 +62,10 @@ def beside(cib: Cib, one: Primitive) -> set[str]:
     ties: dict[str, set[str]] = {}
     for told in cib.constraints("rsc_colocation"):
         if points(told.get("score", "INFINITY")) >= INFINITY:
-            for mine, its in cib.ties(told):
+            for mine, its in cib.dependencies(told):
                 ties.setdefault(mine, set()).add(its)
                 ties.setdefault(its, set()).add(mine)
-    rest = [one.unit]
+    rest = [one.top_level_id]
     for name in rest:  # grows as it goes
         rest += sorted(ties.get(name, set()) - set(rest))
     return set(rest)
@@ -80,7 +80,7 @@ def another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in cib.resources if there else ():
         word = _TOLD.get(one.type, "")
         near = beside(cib, one)
-        mine = [address for address, parts in there.items() if any(part.unit in near for part in parts)]
+        mine = [address for address, parts in there.items() if any(part.top_level_id in near for part in parts)]
         for address in _ADDRESS.findall(one.value(word)) if word and mine else ():
             if address not in (*mine, "0.0.0.0") and not (one.type in _FROM_ITSELF and address.startswith("127.")):
                 yield diagnostic_at(one.parameters[word][1], message=f"{one.id}: {word}={address} is not the address that moves with "
@@ -138,10 +138,10 @@ def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     there, own = floating_anywhere(config), own_addresses(config)
     networks = {network(one) for one in there}
     types = {one.type.partition("@")[0] for one in config.cib.resources} if config.cib else set()
-    for one in config.own if there else ():
+    for one in config.service_files if there else ():
         text = one.source.text
         # a daemon that each node has for itself may go out by the node's own address
-        moves = config.cib is None or any(type_ in (one.on_node or one.name) for type_ in types)
+        moves = config.cib is None or any(type_ in (one.path_on_node or one.name) for type_ in types)
         is_proxy = re.search(r"^(backend|listen|frontend)\s", text, re.MULTILINE) is not None
         for number, line in enumerate(text.splitlines(), 1):
             said = line.partition("#")[0]
@@ -168,15 +168,15 @@ def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     there = floating(cib)
     if any("ip_nonlocal_bind" in one.source.text for one in config.files):
         return
-    for source, number, line in lines(config.own):
+    for source, number, line in numbered_lines(config.service_files):
         match = _LISTENS.match(line.partition("#")[0])
         for address in _ADDRESS.findall(match[1]) if match else ():
             for bring in there.get(address, ()):
-                names = [one.id for one in cib.units[bring.unit]]
-                early = next((one for one in cib.units[bring.unit][:names.index(bring.id)] if re.search(
+                names = [one.id for one in cib.primitives_in[bring.top_level_id]]
+                early = next((one for one in cib.primitives_in[bring.top_level_id][:names.index(bring.id)] if re.search(
                     rf"(?<![a-z]){re.escape(one.type.partition('@')[0])}(?![a-z])", source.name)), None)
-                if early is not None and bring.above:
-                    yield diagnostic_at(early.place, bring.place, source.at(number),
+                if early is not None and bring.parents:
+                    yield diagnostic_at(early.location, bring.location, source.at(number),
                              message=f"{early.id} listens on {address}, which {bring.id} brings later: it does not start")
 
 
@@ -186,18 +186,18 @@ def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib = config.cib
     # a proxy on the same node asks for all
     is_asked = cib is None and floating_anywhere(config) and not any(
-        re.search(r"^\s*(backend|listen|upstream)\s", one.source.text, re.MULTILINE) for one in config.own)
-    for source, number, line in lines(config.own):
+        re.search(r"^\s*(backend|listen|upstream)\s", one.source.text, re.MULTILINE) for one in config.service_files)
+    for source, number, line in numbered_lines(config.service_files):
         match, said = _FOR_ITSELF.match(line), " ".join(line.partition("#")[0].split())
         if match and is_asked:
             yield diagnostic_at(source.at(number), message=f"{said}: nobody reaches it at the address that moves")
         kind = DATABASES["pgsql" if "listen_addresses" in line else "postfix" if "inet_" in line else "mysql"]
         for part in cib.resources if match and cib else ():
             near = beside(cib, part)
-            others = [other for other in cib.resources if other.unit in near and other is not part]
+            others = [other for other in cib.resources if other.top_level_id in near and other is not part]
             if kind.fullmatch(part.type.removesuffix(".service")) and any(
-                    other.type in ADDRESSES for other in others) and all(
-                    other.type in (*NO_SERVICE, *STORAGE, "dovecot") for other in others):
+                    other.type in ADDRESS_AGENTS for other in others) and all(
+                    other.type in (*NO_SERVICE, *STORAGE_AGENTS, "dovecot") for other in others):
                 yield diagnostic_at(source.at(number), message=f"{said}: nobody reaches {part.id} at the address that "
                                                  "moves with it")
 
@@ -205,19 +205,19 @@ def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("serves-its-own-node", "the daemon's own manual: interface, bind, listen-on", SHOWN_BY_MOVE)
 def own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The one daemon that an address is for, and it listens to its node alone. Beside others it may be for these."""
-    daemons = {one.base for one in config.own if not one.source.text.startswith("#!")}
+    daemons = {one.basename for one in config.service_files if not one.source.text.startswith("#!")}
     there = sorted(floating_anywhere(config))
     if config.cib is None and len(daemons) == 1 and there:
-        told = [(source.at(number), line) for source, number, line in lines(config.own) if _LISTENS_SO.match(line)]
+        told = [(source.at(number), line) for source, number, line in numbered_lines(config.service_files) if _LISTENS_SO.match(line)]
         if told and all(_LISTENS_ALONE.match(line) for _, line in told):
             yield diagnostic_at(*(place for place, _ in told), message="it listens to its own node alone: nobody reaches it at "
                                                          f"{', '.join(there)}")
     for one in config.cib.resources if config.cib else ():
-        near = [other for other in config.cib.resources if other is not one and other.unit in beside(
-            config.cib, one)] if WEB.match(one.type) and one.type != "haproxy" else []
-        told = [(source.at(number), line) for source, number, line in lines(config.own) if _WEB_LISTENS.match(line)]
-        if any(other.type in ADDRESSES for other in near) and told and all(
-                other.type in (*NO_SERVICE, *STORAGE) for other in near) and all(
+        near = [other for other in config.cib.resources if other is not one and other.top_level_id in beside(
+            config.cib, one)] if WEB_SERVER.match(one.type) and one.type != "haproxy" else []
+        told = [(source.at(number), line) for source, number, line in numbered_lines(config.service_files) if _WEB_LISTENS.match(line)]
+        if any(other.type in ADDRESS_AGENTS for other in near) and told and all(
+                other.type in (*NO_SERVICE, *STORAGE_AGENTS) for other in near) and all(
                     _WEB_ALONE.match(line) for _, line in told):
             yield diagnostic_at(*(place for place, _ in told), message=f"{one.id} listens to its own node alone: nobody reaches "
                                                          "it at the address that moves with it")

@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 
 _LONGEST = 15  # characters of an interface's label, in the kernel
 #: Words after which an address is no second one.

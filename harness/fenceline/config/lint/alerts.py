@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 
 
 @cib_rule("alert-not-there", "Pacemaker Explained, Alerts: path, the same file on every node", SHOWN_BY_POWER_LOSS)
 def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An alert whose script was handed over, and is elsewhere: nobody hears of the failover."""
-    there = {file.on_node: file.name for file in config.own if file.on_node and file.source.text.startswith("#!")}
-    alerts = [one for block in config.cib.original.all("alerts") for one in block.all("alert")]
+    there = {file.path_on_node: file.name for file in config.service_files if file.path_on_node and file.source.text.startswith("#!")}
+    alerts = [one for block in config.cib.as_written.all("alerts") for one in block.all("alert")]
     paths = {one.get("path") for one in alerts}
     for one in alerts:
         path = one.get("path")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Cib, Primitive, number
+from fenceline.config.source.cib_view import Cib, Primitive, natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.placing import allowed
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.placement import allowed_nodes
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 
@@ -61,7 +61,7 @@ def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     there = _values(cib)
     # who measures something under a name that no rule asks for
     asked = {one.get("attribute") for location in cib.constraints("rsc_location") for one in location.walk()}
-    unasked = [one.parameters.get("name", ("", one.place))[1] for one in cib.resources if one.type in _NAMED
+    unasked = [one.parameters.get("name", ("", one.location))[1] for one in cib.resources if one.type in _NAMED
                and _measures(one) not in asked]
     for location in cib.constraints("rsc_location"):
         seen: set[str] = set()
@@ -103,12 +103,12 @@ def ping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         used = [pair for pair in conditions if pair[1].get("attribute") == name]
         if one.type not in ("ping", "pingd", "ethmonitor") or not used:
             continue
-        if one.cloned is None and len(config.members) > 1:
-            yield diagnostic_at(one.place, message=f"{one.id} is not cloned: only the node where it runs has the attribute {name}")
-        instances, place = cib.meta_of(one.cloned).get("clone-max", ("", "")) if one.cloned is not None else ("", "")
-        nodes = allowed(config, {one.id, one.unit})  # one that only votes needs none
+        if one.clone is None and len(config.members) > 1:
+            yield diagnostic_at(one.location, message=f"{one.id} is not cloned: only the node where it runs has the attribute {name}")
+        instances, place = cib.meta_of(one.clone).get("clone-max", ("", "")) if one.clone is not None else ("", "")
+        nodes = allowed_nodes(config, {one.id, one.top_level_id})  # one that only votes needs none
         if instances.isdigit() and int(instances) < len(nodes):
-            yield diagnostic_at(place, one.place, message=f"{one.id} runs on {instances} of {len(nodes)} nodes: the others never "
+            yield diagnostic_at(place, one.location, message=f"{one.id} runs on {instances} of {len(nodes)} nodes: the others never "
                                             f"have the attribute {name}")
         moved = set(told) & floating_anywhere(config)
         if moved:
@@ -117,12 +117,12 @@ def ping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         elif told and set(told) <= own_addresses(config) | set(config.members):
             yield diagnostic_at(one.parameters["host_list"][1], message=f"{one.id} asks {', '.join(told)}, a node of the cluster: it "
                                                           "always reaches itself, and says nothing of the network")
-        most = number(one.value("multiplier", "1")) * len(told)
+        most = natural_number(one.value("multiplier", "1")) * len(told)
         for location, condition in used:
-            wanted, how = number(condition.get("value")), condition.get("operation")
+            wanted, how = natural_number(condition.get("value")), condition.get("operation")
             if told and ((how == "lt" and wanted > most) or (how == "lte" and wanted >= most > 0)
                          or (how == "gt" and wanted >= most) or (how == "gte" and wanted > most)):
-                yield diagnostic_at(cib.at(condition), cib.at(location), one.place,
+                yield diagnostic_at(cib.at(condition), cib.at(location), one.location,
                          message=f"{location.get('id')}: {name} {how} {wanted}, and {one.id} never has more than {most} "
                               f"({len(told)} hosts): no node is ever connected enough")
             rule = next(block for block in location.walk() if any(part is condition for part in block.children))
@@ -144,9 +144,9 @@ def unused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in cib.resources:
         name = one.value("name", "pingd")
         # a monitor that fails moves what is bound to it
-        if one.type in ("ping", "pingd") and name not in asked and one.unit not in cib.tied and not one.value(
-                "failure_score") and not any(other.unit == one.unit and other is not one for other in cib.resources):
-            yield diagnostic_at(one.place, message=f"{one.id} measures {name}, and no location has a rule on it: when the active "
+        if one.type in ("ping", "pingd") and name not in asked and one.top_level_id not in cib.constrained_ids and not one.value(
+                "failure_score") and not any(other.top_level_id == one.top_level_id and other is not one for other in cib.resources):
+            yield diagnostic_at(one.location, message=f"{one.id} measures {name}, and no location has a rule on it: when the active "
                                      "node loses its network, the service stays there")
 
 

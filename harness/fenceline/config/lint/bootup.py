@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere
 
 #: Units that do what an agent does under another name.
@@ -36,7 +36,7 @@ def enabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A unit that a script enables, and does not disable later, though the cluster has it as a resource."""
     units = _units(config.cib.resources)
     found: dict[str, str] = {}
-    for source, number, line in lines(config.files):
+    for source, number, line in numbered_lines(config.files):
         for match in _SWITCHES.finditer(line.partition("#")[0]):
             words = [match[1] or "", *match[2].split()]
             for name in (word.removesuffix(".service") for word in words[1:]):
@@ -52,8 +52,8 @@ def enabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", SHOWN_BY_MOVE)
 def beside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that something else starts on the node which is not to have it."""
-    units = _units(one for one in config.cib.resources if one.cloned is None)
-    for source, number, line in lines(one for one in config.own if _ITSELF.search(one.on_node or one.name)):
+    units = _units(one for one in config.cib.resources if one.clone is None)
+    for source, number, line in numbered_lines(one for one in config.service_files if _ITSELF.search(one.path_on_node or one.name)):
         for match in _STARTS.finditer(line.partition("#")[0]):
             name = next(filter(None, match.groups())).removesuffix(".service")
             if name in units:
@@ -65,7 +65,7 @@ def beside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address that moves, and that the node's own network has as well."""
     there = floating_anywhere(config)
-    for source, number, line in lines(one for one in config.own if _NETWORK.search(one.on_node or one.name)):
+    for source, number, line in numbered_lines(one for one in config.service_files if _NETWORK.search(one.path_on_node or one.name)):
         match = re.match(r"\s*(?:(?:IPADDR|Address)\d*[=\s]+\"?([\d.]+)|addresses:|-\s|ip\s+a\w*\s+add\s)(.*)", line,
                          re.IGNORECASE)
         # others without their prefix are routers and name servers
@@ -89,8 +89,8 @@ def restarted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def mounted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A line of fstab for a file system that the cluster mounts on one node."""
     mounts = {one.value("directory").rstrip("/"): one for one in config.cib.resources if one.type == "Filesystem"
-              and one.cloned is None and len(one.value("directory")) > 1}
-    for source, number, line in lines(config.files):
+              and one.clone is None and len(one.value("directory")) > 1}
+    for source, number, line in numbered_lines(config.files):
         match = re.search(r"(?:^|[\"'\s])[\w=/.:-]+\s+(/\S+)\s+[a-z]\w+\s+([\w=,.-]+)(?:\s+\d)?", line)
         told = match and mounts.get(match[1].rstrip("/"))
         if told and ("fstab" in line or "fstab" in source.name) and not line.lstrip().startswith("#") \

@@ -5,9 +5,9 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.limits import InputLimitError
 from fenceline.config.convert.xmltree import Element
 from fenceline.config.lint.addresses import floating, own_addresses
@@ -17,7 +17,7 @@ _MAX_REPLICAS = 4096
 
 def _bundles(config: SourceConfig) -> Iterator[tuple[Element, Element | None, int]]:
     """(a bundle, its network, how many containers it has)."""
-    for one in (one for block in config.cib.original.all("resources") for one in block.walk() if one.tag == "bundle"):
+    for one in (one for block in config.cib.as_written.all("resources") for one in block.walk() if one.tag == "bundle"):
         engine = next(one.all("docker", "podman", "rkt"), None)
         told = next((value for word in ("replicas", "promoted-max", "masters") if engine is not None
                      and (value := engine.get(word)).isdigit()), "1")

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.alike import nearly
+from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import InputFile
-from fenceline.config.adopt.original import File, SourceConfig
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.convert.keepalivedtext import misspelt_ids
@@ -33,7 +33,7 @@ _STOPS = re.compile(r"(?:systemctl|service|rc-service)\s+(?:(?:-\S+\s+)*stop\s+(
                     r"init\.d/([\w-]+)\s+stop")
 
 
-def _commands(config: SourceConfig) -> Iterator[tuple[File, Directive, str, str]]:
+def _commands(config: SourceConfig) -> Iterator[tuple[BlockFile, Directive, str, str]]:
     """(file, the check, the place of its command, the command with the text of the script that it runs)"""
     for one in config.keepalived:
         for block in one.root.all("vrrp_script", "vrrp_track_process", "track_process"):
@@ -69,7 +69,7 @@ def no_daemon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         names = _PROCESS.findall(text) if "process" not in block.name else [
             PurePosixPath(text.split()[0].strip("\"'")).name]
         for name in dict.fromkeys(one.removesuffix(".service") for one in names):
-            near = nearly(name, DAEMONS)
+            near = intended_name(name, DAEMONS)
             if near and not near.startswith(name):  # mariadb is the unit of mariadbd
                 yield diagnostic_at(place, message=f"{block.value} looks for {name}: the daemon is called {near}: the check "
                                      "always fails")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.fencetimes import BY_KEYS
+from fenceline.config.source.cib_view import short_name
+from fenceline.config.source.fence_devices import RESERVATION_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
 from fenceline.config.convert.source import Source
 from fenceline.config.convert.volumes import volume_of
@@ -89,7 +89,7 @@ def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     others' ports."""
     source, elements = _conf(config)
     keys = {one.get("name") for one in elements if one.tag == "fencedevice"
-            and one.get("agent") in BY_KEYS}
+            and one.get("agent") in RESERVATION_AGENTS}
     opened = {one.get("name") for block in elements if block.tag == "unfence" for one in block.walk()
               if one.tag == "device"}
     missing = [one for one in elements if one.tag == "clusternode" and not any(one.all("unfence")) and any(

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import SBD_SETTINGS, SERVICE, InputFile
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import SBD_SETTINGS, SERVICE_FILE, InputFile
+from fenceline.config.source.source_config import SourceConfig
 
 #: Settings of sbd that are a node's own.
 _ITS_OWN = re.compile(r"SBD_(WATCHDOG_DEV|OPTS|SYNC_RESOURCE_STARTUP)=")
@@ -23,9 +23,9 @@ def _said(one: InputFile) -> list[tuple[int, str]]:
              if (text := line.partition("#")[0])]
     if one.kind == SBD_SETTINGS:
         return [(number, text) for number, text in found if text and not _ITS_OWN.match(text)]
-    if one.base == "haproxy.cfg":  # each may prefer another one
+    if one.basename == "haproxy.cfg":  # each may prefer another one
         found = [(number, " ".join(text.split()[:3]) if text.startswith("server ") else text) for number, text in found]
-    pattern = _ALIKE.get(one.base, re.compile(""))
+    pattern = _ALIKE.get(one.basename, re.compile(""))
     return [(number, text) for number, text in found if text and pattern.match(text)]
 
 
@@ -46,9 +46,9 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     first: dict[tuple[str, str], InputFile] = {}
     for one in config.files:
         if one.kind not in ("drbd.conf", SBD_SETTINGS, "cluster.conf") and not (
-                one.kind == SERVICE and one.base in _ALIKE):
+                one.kind == SERVICE_FILE and one.basename in _ALIKE):
             continue
-        other = first.setdefault((one.kind, one.base), one)
+        other = first.setdefault((one.kind, one.basename), one)
         mine, its = _said(one), _said(other)
         here, there = (Counter(text for _, text in told) for told in (mine, its))
         if other is one or here == there:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import File, SourceConfig, nodes_of
+from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of, in_one_network, network
 from fenceline.config.lint.addresses import floating_anywhere
@@ -25,7 +25,7 @@ def _told(node: Directive) -> dict[str, str]:
     return {one.name.rstrip(":"): one.value for one in node.body or () if one.body is None}
 
 
-def _is_on(corosync: File, word: str) -> bool:
+def _is_on(corosync: BlockFile, word: str) -> bool:
     told = corosync.last("quorum", word)
     return told is not None and told.value == "1"
 
@@ -65,7 +65,7 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for told in (corosync.last("quorum", "device", "net", "tie_breaker"),
                  corosync.last("quorum", "auto_tie_breaker_node")):
         if told and known and not {"lowest", "highest"} & {told.value} and not set(told.value.split()) <= known:
-            yield diagnostic_at(told.place, message=f"the tie is broken by the node {told.value}, which there is not (but "
+            yield diagnostic_at(told.location, message=f"the tie is broken by the node {told.value}, which there is not (but "
                                       f"{', '.join(sorted(known))}): half of the cluster never has quorum")
     counts = {len(addresses_of(node)) for node in nodes} - {0}
     if len(counts) > 1:
@@ -84,29 +84,29 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             owners.setdefault(address, node)
     family = corosync.last("totem", "ip_version")
     if family and family.value == "ipv6" and any(network(text) for text in owners):
-        yield diagnostic_at(family.place, message="ip_version ipv6, and the nodes have IPv4 addresses: Corosync does not start")
+        yield diagnostic_at(family.location, message="ip_version ipv6, and the nodes have IPv4 addresses: Corosync does not start")
     way, rings = corosync.last("totem", "transport"), corosync.last("totem", "rrp_mode")
     if way is not None and way.value in ("udp", "udpu") and max(counts, default=0) > 1 and (
             rings is None or rings.value not in ("active", "passive")):
-        yield diagnostic_at(*([rings.place] if rings else []), way.place,
+        yield diagnostic_at(*([rings.location] if rings else []), way.location,
                  message=f"transport {way.value} has one link, and the nodes have {max(counts)}: Corosync does not start "
                       "(Corosync 2 takes two with rrp_mode)")
     ties = corosync.last("quorum", "auto_tie_breaker") if _is_on(corosync, "auto_tie_breaker") else None
     if ties and len(nodes) == 2 and _is_on(corosync, "two_node"):
-        yield diagnostic_at(ties.place, corosync.last("quorum", "two_node").place,
+        yield diagnostic_at(ties.location, corosync.last("quorum", "two_node").location,
                  message="auto_tie_breaker and two_node: Corosync takes one of them only, and switches two_node off")
     for word in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
-        if config.has_device and _is_on(corosync, word):
-            yield diagnostic_at(corosync.last("quorum", word).place, message=f"{word} with a quorum device: Corosync does not start")
-    if ties and not config.has_device and votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
+        if config.has_quorum_device and _is_on(corosync, word):
+            yield diagnostic_at(corosync.last("quorum", word).location, message=f"{word} with a quorum device: Corosync does not start")
+    if ties and not config.has_quorum_device and votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
         does = "does not start" if _is_on(corosync, "last_man_standing") else "switches it off"
-        yield diagnostic_at(ties.place, message=f"auto_tie_breaker with {votes(corosync)} votes and without wait_for_all: Corosync "
+        yield diagnostic_at(ties.location, message=f"auto_tie_breaker with {votes(corosync)} votes and without wait_for_all: Corosync "
                                   f"{does}")
     expected = corosync.last("quorum", "expected_votes")
-    if config.has_device and corosync.last("quorum", "device", "votes") is None:
+    if config.has_quorum_device and corosync.last("quorum", "device", "votes") is None:
         uneven = next((node for node in nodes if _told(node).get("quorum_votes", "1") != "1"), None)
         if expected is not None or uneven is not None:
-            yield diagnostic_at(expected.place if expected else corosync.at(uneven),
+            yield diagnostic_at(expected.location if expected else corosync.at(uneven),
                      message=f"{'expected_votes' if expected else 'a node with more or fewer votes than one'} with a "
                           "quorum device that has no votes: Corosync does not start")
 
@@ -153,11 +153,11 @@ def inside(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     corosync = config.corosync
     told = corosync.last("quorum", "device", "net", "host") if corosync else None
     if told and told.value in floating_anywhere(config):
-        yield diagnostic_at(told.place, message=f"the quorum device {told.value} is at an address that the cluster moves: who has "
+        yield diagnostic_at(told.location, message=f"the quorum device {told.value} is at an address that the cluster moves: who has "
                                   "the service decides, and nobody does while it moves")
     for node in nodes_of(corosync) if told else ():
         if told.value in (*addresses_of(node).values(), _told(node).get("name")):
-            yield diagnostic_at(told.place, corosync.at(node), message=f"the quorum device {told.value} is on a node: when that is "
+            yield diagnostic_at(told.location, corosync.at(node), message=f"the quorum device {told.value} is on a node: when that is "
                                                          "lost, so is its vote, and the other one has no quorum")
 
 
@@ -166,7 +166,7 @@ def long(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A lost node that nobody misses before its services must be back."""
     told = config.corosync.last("totem", "token") if config.corosync else None
     if told is not None and re.fullmatch(r"\d{1,10}", told.value) and int(told.value) / 1000 > min(_LONGEST, budget):
-        yield diagnostic_at(told.place, message=f"token {told.value} ms: a lost node is missed after {int(told.value) / 1000:g} s: "
+        yield diagnostic_at(told.location, message=f"token {told.value} ms: a lost node is missed after {int(told.value) / 1000:g} s: "
                                   f"its services can't be back within {min(_LONGEST, budget):g} s")
 
 
@@ -176,7 +176,7 @@ def token(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     source, root = config.cluster_conf or (None, None)
     told = [(one.get("token"), source.at(one.line)) for one in (root.all("totem") if root else ())]
     if config.corosync and (own := config.corosync.last("totem", "token")):
-        told.append((own.value, own.place))
+        told.append((own.value, own.location))
     for value, place in told:
         # 0.65 s for each node beyond two come to it, by default to any
         if value.isdigit() and 0 < int(value) < _SHORTEST:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
+from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.convert.corosynclinks import addresses_of
 
 #: {a section: its words}. Unknown ones are ignored, and the default holds.

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.adopt.cibview import Primitive, short_name
-from fenceline.config.adopt.fencetimes import hosts, is_sbd
+from fenceline.config.source.cib_view import Primitive, short_name
+from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.devices import BMCS, fences, is_pdu
 from fenceline.config.lint.numbering import exchanged
 
@@ -28,7 +28,7 @@ def plugs(device: Primitive) -> list[tuple[str, str]]:
         host, sign, plug = pair.replace("=", ":").partition(":")
         found += [(short_name(host), one) for one in plug.split(",")] if sign else []
     own = device.value("port") or device.value("plug")
-    return found or [(short_name(host), own) for host in hosts(device) if own]
+    return found or [(short_name(host), own) for host in fence_targets(device) if own]
 
 
 @cib_rule("fences-another", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
@@ -41,16 +41,16 @@ def crossed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told: dict[str, tuple[str, str]] = {}
     for device in cib.devices:
         place = next((device.parameters[word][1] for word in ("pcmk_host_map", "pcmk_host_list", "port", "plug")
-                      if word in device.parameters), device.place)
+                      if word in device.parameters), device.location)
         for host, plug in plugs(device):
             strange = _named(plug, members) - {host}
             if host in members and strange and host not in _named(plug, members):
                 told.setdefault(place, (device.id, f"it switches {plug} for {host}"))
-        mine = {short_name(host) for host in hosts(device)} & set(members)
+        mine = {short_name(host) for host in fence_targets(device)} & set(members)
         strange = _named(device.id, members)
         # a pill has the name of who is to take it: a device of SBD may be called after the node that writes it
         if not is_sbd(device) and len(mine) == len(strange) == 1 and mine != strange and any(
-                _named(other.id, members) == mine and strange == {short_name(host) for host in hosts(other)}
+                _named(other.id, members) == mine and strange == {short_name(host) for host in fence_targets(other)}
                 for other in cib.devices):
             told.setdefault(place, (device.id, f"it fences {mine.pop()}"))
     if told:
@@ -62,8 +62,8 @@ def crossed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 def _addresses(config: SourceConfig) -> Iterator[Diagnostic]:
     """BMCs that are numbered as the nodes are, but for two."""
-    asked = {short_name(hosts(one)[0]): one for one in config.cib.devices
-             if one.type in BMCS and len(hosts(one)) == 1}
+    asked = {short_name(fence_targets(one)[0]): one for one in config.cib.devices
+             if one.type in BMCS and len(fence_targets(one)) == 1}
     if pair := exchanged(config, {name: _ip(one) for name, one in asked.items()}):
         yield diagnostic_at(*(asked[name].parameters["ip" if asked[name].value("ip") else "ipaddr"][1] for name in pair),
                  message=_EXCHANGED.format(" and ".join(pair)))
@@ -100,7 +100,7 @@ def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     seen: dict[tuple[str, str], tuple[str, str]] = {}
     for device in config.cib.devices if fences(config.cib) else ():
         place = next((device.parameters[word][1] for word in ("pcmk_host_map", "port", "plug")
-                      if word in device.parameters), device.place)
+                      if word in device.parameters), device.location)
         # a hypervisor of its own has names of its own
         unit = _ip(device) if is_pdu(device.type) or _ip(device) else device.id
         for host, plug in plugs(device) if device.type not in BMCS else ():

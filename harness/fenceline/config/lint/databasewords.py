@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import read_ini
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import read_ini
 from fenceline.config.convert.names import is_address
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, own_addresses
 from fenceline.config.lint.replicas import replicated
@@ -26,10 +26,10 @@ _ON = {"1": "on", "true": "on", "yes": "on", "0": "off", "2": "2"}
 def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Options by which the nodes of a Galera cluster part. A replica by statements has the same trouble."""
     copies = config.cib is not None and any(
-        one.type in ("mysql", "mariadb") and one.cloned is not None and config.cib.is_promotable(one.cloned.get("id"))
+        one.type in ("mysql", "mariadb") and one.clone is not None and config.cib.is_promotable(one.clone.get("id"))
         for one in config.cib.resources)
-    for file in config.own:
-        told = {word.replace("-", "_"): pair for (_, word), pair in read_ini(file).told.items()}
+    for file in config.service_files:
+        told = {word.replace("-", "_"): pair for (_, word), pair in read_ini(file).options.items()}
         is_galera = any(word.startswith("wsrep_") for word in told)
         for word, (wanted, why) in _GALERA.items() if is_galera or copies else ():
             value, place = told.get(word, ("", ""))
@@ -44,9 +44,9 @@ def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks for databases which listen to their own node alone."""
     asked = any(re.search(r"^\s*server\s+\S+\s+(?!127\.|localhost)\S+:3306\b", one.source.text, re.MULTILINE)
-                for one in config.own)
-    for file in config.own if asked and config.cib is None else ():
-        for (_, word), (value, place) in read_ini(file).told.items():
+                for one in config.service_files)
+    for file in config.service_files if asked and config.cib is None else ():
+        for (_, word), (value, place) in read_ini(file).options.items():
             if word.replace("_", "-") == "bind-address" and value in ("127.0.0.1", "localhost", "::1"):
                 yield diagnostic_at(place, message=f"bind-address is {value}, and the proxy asks at the nodes' own addresses: nobody "
                                      "answers")
@@ -58,8 +58,8 @@ def not_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that the promoted instance sends away, or one that is waited for and never comes."""
     databases = replicated(config)
     own = {one for one in own_addresses(config) | floating_anywhere(config) if is_address(one) and ":" not in one}
-    for file in config.own:
-        told = [(source.at(number), line.partition("#")[0].split()) for source, number, line in lines([file])]
+    for file in config.service_files:
+        told = [(source.at(number), line.partition("#")[0].split()) for source, number, line in numbered_lines([file])]
         hosts = [(place, words) for place, words in told if len(words) > 4 and re.match("host", words[0])
                  or words[:1] == ["local"]]
         copies = [(place, words) for place, words in hosts if words[0] != "local"
@@ -73,7 +73,7 @@ def not_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(*(place for place, _ in copies),
                      message=f"replication is let in from {', '.join(map(str, networks))}, and no node has an address "
                           f"there: no replica of {databases[0].id} ever follows")
-        for (_, word), (value, place) in read_ini(file).told.items():
+        for (_, word), (value, place) in read_ini(file).options.items():
             if word == "max_wal_senders" and databases and value.isdigit() and 0 < int(value) < len(
                     config.members) - 1:
                 yield diagnostic_at(place, message=f"max_wal_senders is {value}, and there are {len(config.members) - 1} replicas: "
@@ -91,8 +91,8 @@ def not_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def redis(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Redis that its replicas, or its own agent, do not find."""
     told = next((one for one in config.cib.resources if one.type == "redis"), None)
-    files = [one for one in config.own if told is not None and "redis" in (one.on_node or one.name)]
-    for source, number, line in lines(files):
+    files = [one for one in config.service_files if told is not None and "redis" in (one.path_on_node or one.name)]
+    for source, number, line in numbered_lines(files):
         match = re.match(r"\s*(bind|port|requirepass|replicaof|slaveof|min-(?:replicas|slaves)-to-write|save)\s+"
                          r"(.+?)\s*$", line)
         if match and match[1] == "requirepass" and not re.search(r"^\s*masterauth\s", source.text, re.MULTILINE):
@@ -111,6 +111,6 @@ def redis(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         elif match and match[1] == "bind" and not re.sub(r"-?(127\.[\d.]+|::1|localhost)", "", match[2]).strip():
             yield diagnostic_at(source.at(number), message=f"bind {match[2]}: neither replicas nor clients reach {told.id}")
         elif match and match[1] == "port" and match[2] != told.value("port", "6379"):
-            yield diagnostic_at(source.at(number), told.place,
+            yield diagnostic_at(source.at(number), told.location,
                      message=f"port {match[2]}, and {told.id} asks port {told.value('port', '6379')}: its monitor "
                           "finds nobody")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Cib, Primitive
-from fenceline.config.adopt.fencetimes import BY_KEYS, hosts, is_sbd, single
+from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.fence_devices import RESERVATION_AGENTS, fence_targets, is_sbd, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig, nodes_of
+from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.adopt.outlets import PDUS
 from fenceline.config.convert.cibvalues import is_true
 from fenceline.config.convert.fencedevices import IPMI
@@ -52,25 +52,25 @@ def one_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for device in cib.devices if fences(cib) else ():
         if device.type not in BMCS or not _address(device)[0]:
             continue
-        told = [host for host in hosts(device) if host.split(".")[0] in members]
+        told = [host for host in fence_targets(device) if host.split(".")[0] in members]
         if _address(device)[0] in links:
             yield diagnostic_at(next(device.parameters[word][1] for word in ("ip", "ipaddr") if word in device.parameters),
                      message=f"{device.id} ({device.type}) asks {_address(device)[0]}, a node's own address: a BMC has "
                           "another, and who is lost does not answer there")
         if len(told) > 1:
-            yield diagnostic_at(device.parameters.get("pcmk_host_list", ("", device.place))[1], device.place,
+            yield diagnostic_at(device.parameters.get("pcmk_host_list", ("", device.location))[1], device.location,
                      message=f"{device.id} ({device.type}) has one address, and is to fence {' and '.join(told)}: a BMC "
                           "switches the machine that it is in, whoever is to be fenced")
-        elif not told and not hosts(device) and len(members) > 1 and not device.type.startswith("external/") \
+        elif not told and not fence_targets(device) and len(members) > 1 and not device.type.startswith("external/") \
                 and device.value("pcmk_host_check") != "none":
-            yield diagnostic_at(device.place, message=f"{device.id} ({device.type}) does not say whom it fences (pcmk_host_list): "
+            yield diagnostic_at(device.location, message=f"{device.id} ({device.type}) does not say whom it fences (pcmk_host_list): "
                                         "Pacemaker asks it for the power of any node, it answers with its own, and is "
                                         "used for all of them")
         twin = seen.setdefault(_address(device), device)
-        if twin is not device and told and set(told) != set(hosts(twin)):
-            yield diagnostic_at(*(one.parameters.get("ip", one.parameters.get("ipaddr", ("", one.place)))[1]
+        if twin is not device and told and set(told) != set(fence_targets(twin)):
+            yield diagnostic_at(*(one.parameters.get("ip", one.parameters.get("ipaddr", ("", one.location)))[1]
                        for one in (device, twin)),
-                     message=f"{device.id} and {twin.id} have the same address: one of {' and '.join(told + hosts(twin))} "
+                     message=f"{device.id} and {twin.id} have the same address: one of {' and '.join(told + fence_targets(twin))} "
                           "is switched in the place of the other")
 
 
@@ -87,14 +87,14 @@ def supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for target in targets_of(cib, config.members, one)[1]:
             levels.setdefault(target, []).append((cib.at(one), names))
     for name in config.members:
-        mine = {one.id for one in units.values() if name.split(".")[0] in {host.split(".")[0] for host in hosts(one)}}
+        mine = {one.id for one in units.values() if name.split(".")[0] in {host.split(".")[0] for host in fence_targets(one)}}
         if len({_address(units[one])[0] for one in mine}) < 2:
             continue
         told = [(place, names & mine) for place, names in levels.get(name, []) if names & mine]
         if any(names == mine for _, names in told):
             continue
         if told or name not in levels:
-            yield diagnostic_at(*([place for place, _ in told] or [units[one].place for one in sorted(mine)]),
+            yield diagnostic_at(*([place for place, _ in told] or [units[one].location for one in sorted(mine)]),
                      message=f"{name} has {len(mine)} power supplies ({', '.join(sorted(mine))}), and no level of the "
                           "fencing topology has them all: when one is switched the other goes on, and the node that is "
                           "taken for dead runs")
@@ -106,10 +106,10 @@ def startup(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = config.option("startup-fencing")
     if told is not None and not config.cib.is_on("startup-fencing", True) and config.cib.is_on(
             "stonith-enabled", True):
-        yield diagnostic_at(told.place, message="startup-fencing is off: at a start a node that nobody has seen is taken for dead, "
+        yield diagnostic_at(told.location, message="startup-fencing is off: at a start a node that nobody has seen is taken for dead, "
                                   "and its services are started while they may run there")
     if config.cib.is_on("enable-startup-probes", True) is False:
-        yield diagnostic_at(config.option("enable-startup-probes").place,
+        yield diagnostic_at(config.option("enable-startup-probes").location,
                  message="enable-startup-probes is off: what runs already on a node that joins is not seen, and is "
                       "started elsewhere, too")
 
@@ -129,8 +129,8 @@ def not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib = config.cib
     is_script = any(one.kind == "pcs" for one in config.files)
     for device in cib.devices if fences(cib) and not is_script else ():
-        if device.type in BY_KEYS and device.meta.get("provides", ("", ""))[0] != "unfencing":
-            yield diagnostic_at(device.place, message=f"{device.id} ({device.type}) has no provides=unfencing: no node registers its "
+        if device.type in RESERVATION_AGENTS and device.meta.get("provides", ("", ""))[0] != "unfencing":
+            yield diagnostic_at(device.location, message=f"{device.id} ({device.type}) has no provides=unfencing: no node registers its "
                                         "key when it boots: who was fenced never gets at the disk again")
 
 
@@ -144,7 +144,7 @@ def _kind(disk: str) -> tuple[str, str]:
 def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk from which the lost node is not shut out."""
     cib = config.cib
-    keys = [one for one in cib.devices if one.type in BY_KEYS and one.value("devices")]
+    keys = [one for one in cib.devices if one.type in RESERVATION_AGENTS and one.value("devices")]
     told = {disk for one in keys for disk in re.split(r"[,\s]+", one.value("devices")) if disk}
     others = any(one not in keys for one in cib.devices)  # they switch the whole node off, maybe
     for one in cib.resources if fences(cib) and keys and not others else ():
@@ -160,8 +160,8 @@ def addresses_stay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     """Who is shut out of the disks only goes on with its addresses."""
     cib = config.cib
     there = floating(cib)
-    if fences(cib) and cib.devices and all(device.type in BY_KEYS for device in cib.devices) and there:
-        yield diagnostic_at(*(one.place for told in there.values() for one in told), is_note=True,
+    if fences(cib) and cib.devices and all(device.type in RESERVATION_AGENTS for device in cib.devices) and there:
+        yield diagnostic_at(*(one.location for told in there.values() for one in told), is_note=True,
                  message=f"{cib.devices[0].id} takes the disks from a lost node, and leaves it its power: one that only "
                       f"hung, or was cut off, goes on with {', '.join(there)}, unless its watchdog looks for its key "
                       "(fence_scsi_check)")
@@ -173,9 +173,9 @@ def stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for device in config.cib.devices if fences(config.cib) else ():
         value, place = device.meta.get("target-role", ("", ""))
         if value.lower() == "stopped":
-            whom = hosts(device)
+            whom = fence_targets(device)
             yield diagnostic_at(place, message=f"{device.id} is stopped (target-role): nobody uses it to fence "
-                                 f"{' and '.join(whom) or 'anybody'}", node=single(config, whom))
+                                 f"{' and '.join(whom) or 'anybody'}", node=single_member(config, whom))
 
 
 @cib_rule("device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG)
@@ -184,6 +184,6 @@ def not_monitored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     missing = [device for device in (config.cib.devices if fences(config.cib) else ())
                if not any(op.interval > 0 for op in device.ops("monitor")) and not is_sbd(device)]
     if missing and not is_true(config.cib.properties, "maintenance-mode", False):
-        yield diagnostic_at(*(device.place for device in missing), is_note=True,
+        yield diagnostic_at(*(device.location for device in missing), is_note=True,
                  message=f"{', '.join(device.id for device in missing)}: no monitor: a device that is dead is noticed "
                       "when it is needed")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.fencetimes import hosts, single
+from fenceline.config.source.cib_view import Primitive
+from fenceline.config.source.fence_devices import fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.lint.addresses import floating_anywhere
 from fenceline.config.lint.devices import BMCS, fences
@@ -41,9 +41,9 @@ def less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             missing.append("ip")
         if missing:
             places = [place for _, place in list(device.parameters.values())[:1]]
-            yield diagnostic_at(device.place, *places, node=single(config, hosts(device)),
+            yield diagnostic_at(device.location, *places, node=single_member(config, fence_targets(device)),
                      message=f"{device.id} ({device.type}) is not told {', '.join(missing)}"
-                          f"{', as the others are' if likes else ''}: it can't switch {' or '.join(hosts(device))}")
+                          f"{', as the others are' if likes else ''}: it can't switch {' or '.join(fence_targets(device))}")
 
 
 @cib_rule("device-may-not", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", SHOWN_BY_HANG)
@@ -64,8 +64,8 @@ def may_not(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(device.parameters["pcmk_delay_max"][1], device.parameters["pcmk_delay_base"][1],
                      message=f"{device.id}: pcmk_delay_max is {most:g} s, and pcmk_delay_base {base:g} s: Pacemaker takes "
                           f"{most:g} s for all, and nothing of that is by chance")
-        if device.value("pcmk_host_check") == "none" and device.type in BMCS and len(hosts(device)) == 1 and len(
+        if device.value("pcmk_host_check") == "none" and device.type in BMCS and len(fence_targets(device)) == 1 and len(
                 config.members) > 1:
             yield diagnostic_at(device.parameters["pcmk_host_check"][1],
                      message=f"{device.id}: with pcmk_host_check=none it is used for every node, and switches "
-                          f"{hosts(device)[0]} alone")
+                          f"{fence_targets(device)[0]} alone")

@@ -9,8 +9,8 @@ from difflib import get_close_matches
 from pathlib import PurePosixPath
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import InputFile
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network
 from fenceline.config.lint.keepalived import Instance, instances, script_of
@@ -175,11 +175,11 @@ def of_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 ": it sends a signal that is not 0" if "kill" in command else ""))
     checks = list(_checks(config))
     used = {PurePosixPath(word).name for one in config.files for word in re.findall(r"/[\w./-]+", one.source.text)}
-    listens = {port for one in config.own for port in re.findall(r"^\s*bind\s+\S*:(\d+)", one.source.text, re.M)}
+    listens = {port for one in config.service_files for port in re.findall(r"^\s*bind\s+\S*:(\d+)", one.source.text, re.M)}
     for path, place, file in checks:
         name = PurePosixPath(path).name
         if file is None:
-            near = get_close_matches(name, [one.base for one in config.own if one.base not in used], 1, 0.75)
+            near = get_close_matches(name, [one.basename for one in config.service_files if one.basename not in used], 1, 0.75)
             if near and name:
                 yield diagnostic_at(place, message=f"{path}: no such script was handed over, but {near[0]}, which nobody runs: a "
                                      "check that can't be run always fails")
@@ -191,11 +191,11 @@ def of_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             whole = [there for _, there, other in checks if other is file]
             if place == whole[0]:  # once, for all directors that run it
                 yield diagnostic_at(file.source.at(lines[-1][0]), *whole,
-                         message=f"{file.base} always ends with 0: the check never fails")
+                         message=f"{file.basename} always ends with 0: the check never fails")
         for number, line in lines:
             port = re.search(r"https?://(?:127\.0\.0\.1|localhost):(\d+)", line)
             if port and listens and port[1] not in listens:
-                yield diagnostic_at(file.source.at(number), place, message=f"{file.base} asks port {port[1]}, where HAProxy does not "
+                yield diagnostic_at(file.source.at(number), place, message=f"{file.basename} asks port {port[1]}, where HAProxy does not "
                                                              f"listen (but {', '.join(sorted(listens))}): the check "
                                                              "always fails")
 

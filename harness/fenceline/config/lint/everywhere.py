@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 
 _FILTERS = "the nodes do not copy the same databases: after a failover records are missing"
 _NAMES = "tables are not found after a failover, by the names that clients give them"
@@ -32,13 +32,13 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting that one node has otherwise than another."""
     told: dict[tuple[str, str], dict[str, list[tuple[str, str]]]] = {}  # {(file, word): {node: [(value, place)]}}
     heads: dict[tuple[str, str], str] = {}
-    for one in (one for one in config.own if one.node):
-        heads[one.base, one.node] = one.source.at(1)
-        for source, number, line in lines([one]):
+    for one in (one for one in config.service_files if one.node):
+        heads[one.basename, one.node] = one.source.at(1)
+        for source, number, line in numbered_lines([one]):
             match = re.match(r"\s*([a-z][\w -]*?)\s*=\s*(.*?)\s*(?:[#;].*)?$", line, re.IGNORECASE)
             if match:
                 value = match[2].strip("'\"").lower()
-                told.setdefault((one.base, re.sub("[ -]", "_", match[1].lower())), {}).setdefault(
+                told.setdefault((one.basename, re.sub("[ -]", "_", match[1].lower())), {}).setdefault(
                     one.node, []).append((_ALIKE.get(value, value), source.at(number)))
     for files, word, usual, why in _WORDS:
         for (base, name), nodes in told.items():

@@ -7,10 +7,10 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.alike import nearly
+from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere, network
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.storage import mounts
@@ -19,7 +19,7 @@ from fenceline.config.lint.storage import mounts
 def _mounted(config: SourceConfig) -> set[str]:
     """The folders of all file systems that move."""
     found = {one.value("directory") for one in (config.cib.resources if config.cib else ())
-             if one.type == "Filesystem" and one.cloned is None}
+             if one.type == "Filesystem" and one.clone is None}
     found |= {[*word.split("::"), "", ""][2] for one in config.haresources for _, words in one.lines for word in words
               if word.startswith("Filesystem::")}
     if config.cluster_conf is not None:
@@ -30,7 +30,7 @@ def _mounted(config: SourceConfig) -> set[str]:
 def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """(place, folder, options) of each line of exports, and of each client of cluster.conf."""
     is_server = any(True for _ in mounts(config)) or config.cluster_conf is not None
-    for source, number, line in lines(config.own if is_server else ()):
+    for source, number, line in numbered_lines(config.service_files if is_server else ()):
         match = re.match(r"\s*\"?(/[^\s\"]*)\"?\s+(\S*\((?:[^()]*\b(?:rw|ro)\b[^()]*)\).*)", line)
         if match and not line.lstrip().startswith("#"):
             yield source.at(number), match[1], match[2]
@@ -97,7 +97,7 @@ def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     missing = {network(one) for one in moved if not any(ipaddress.IPv4Address(one) in net for net in served)}
     for name, spec, place in told:
         mine = network(spec.partition("/")[0]) if "/" in spec else ""
-        if mine and mine not in there and (near := nearly(mine, missing)):
+        if mine and mine not in there and (near := intended_name(mine, missing)):
             yield diagnostic_at(place, message=f"{name} is exported to {spec}, and the address is in {near}: clients there are "
                                  "refused")
 
@@ -106,7 +106,7 @@ def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def state(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that moves with its disk, and leaves behind what it knows of its clients."""
     for one in config.cib.resources:
-        if one.type == "nfsserver" and one.cloned is None and not one.value("nfs_shared_infodir") and any(
-                other.type == "Filesystem" and other.unit == one.unit for other in config.cib.resources):
-            yield diagnostic_at(one.place, is_note=True, message=f"{one.id} has no nfs_shared_infodir: what it knows of its clients "
+        if one.type == "nfsserver" and one.clone is None and not one.value("nfs_shared_infodir") and any(
+                other.type == "Filesystem" and other.top_level_id == one.top_level_id for other in config.cib.resources):
+            yield diagnostic_at(one.location, is_note=True, message=f"{one.id} has no nfs_shared_infodir: what it knows of its clients "
                                                   "(locks, sessions) stays on the node that is lost")

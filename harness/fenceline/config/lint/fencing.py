@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.fencetimes import ASK_ONLY, BY_KEYS, delays, fencing_seconds, hosts, is_sbd, single, waits
+from fenceline.config.source.cib_view import short_name
+from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVATION_AGENTS, fencing_delays_s, minimum_fencing_s, fence_targets, is_sbd, single_member, power_timeout_s
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.placing import allowed, lets_nobody, scores
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.placement import allowed_nodes, nothing_may_run, location_scores
 from fenceline.config.convert.cibvalues import points, seconds
 from fenceline.config.convert.fencedevices import TOYS
 from fenceline.config.lint.devices import BMCS, fences
@@ -18,14 +18,14 @@ from fenceline.config.lint.unknown import strange_nodes
 
 _LATE = 60.0  # s; 5 to 30 are usual
 #: Agents that wait for no power to go off.
-_NO_POWER = (*BY_KEYS, "fence_sbd", "fence_kdump", "fence_watchdog", "fence_virt", "fence_xvm", "fence_dummy")
+_NO_POWER = (*RESERVATION_AGENTS, "fence_sbd", "fence_kdump", "fence_watchdog", "fence_virt", "fence_xvm", "fence_dummy")
 
 
 @cib_rule("fencing-off", "Pacemaker Explained, Fencing: a cluster without fencing is not supported", SHOWN_BY_PARTITION)
 def fencing_off(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """stonith-enabled is false, or there is no device."""
     if not config.cib.is_on("stonith-enabled", True):
-        place = config.option("stonith-enabled").place
+        place = config.option("stonith-enabled").location
         yield diagnostic_at(place, message="stonith-enabled is false: a lost node is taken for dead without being made so; in a "
                              "split both sides run the services")
     elif not config.cib.devices and not config.cib.has_watchdog and not any(
@@ -40,7 +40,7 @@ def too_soon(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib, places = config.cib, {}
     for one in cib.resources if fences(cib) else ():
         value, place = one.meta.get("requires", ("", ""))
-        if value.lower() in ("nothing", "quorum") and one.cloned is None and not one.is_remote:
+        if value.lower() in ("nothing", "quorum") and one.clone is None and not one.is_remote:
             places.setdefault((place, value), []).append(one.id)
     for (place, value), names in places.items():
         yield diagnostic_at(place, message=f"requires={value} ({', '.join(names)}): it is started before the lost node is fenced, "
@@ -52,33 +52,33 @@ def toy_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that switches nothing."""
     for device in config.cib.devices if config.cib else ():
         if device.type in TOYS:
-            yield diagnostic_at(device.place, message=f"{device.id}: {device.type} makes no node safe: it is for trying out")
+            yield diagnostic_at(device.location, message=f"{device.id}: {device.type} makes no node safe: it is for trying out")
 
 
 @cib_rule("no-fencing-delay", "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay", SHOWN_BY_PARTITION)
 def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes, and nobody who waits: they shoot each other."""
     cib = config.cib
-    if not config.is_two_node or not fences(cib) or all(one.type in BY_KEYS for one in cib.devices):
+    if not config.is_two_node or not fences(cib) or all(one.type in RESERVATION_AGENTS for one in cib.devices):
         return
     if points(_property(config, "priority-fencing-delay")) or seconds(_property(config, "priority-fencing-delay")):
         if not any(points(one.meta.get("priority", ("0", ""))[0]) for one in cib.resources):
-            yield diagnostic_at(config.option("priority-fencing-delay").place,
+            yield diagnostic_at(config.option("priority-fencing-delay").location,
                      message="priority-fencing-delay and no resource with a priority: it delays nothing")
         return
-    told = delays(config)
+    told = fencing_delays_s(config)
     if any(host.lower() not in config.known_nodes and (device.value("pcmk_delay_base") or device.value("delay"))
-           for device in cib.devices for host in hosts(device)):
+           for device in cib.devices for host in fence_targets(device)):
         return  # it is for somebody whose name is wrong, which is told
     if misspelt(config).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
         return  # it was meant
     if not any(told.values()) and not any(seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
-        yield diagnostic_at(*(one.place for one in cib.devices),
+        yield diagnostic_at(*(one.location for one in cib.devices),
                  message=f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no "
                       "priority-fencing-delay: when the two nodes lose each other, both are shot")
     elif len(told) == 2 and len(set(told.values())) == 1 and not any(
             seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
-        yield diagnostic_at(*(one.place for one in cib.devices),
+        yield diagnostic_at(*(one.location for one in cib.devices),
                  message=f"both nodes have the same delay of {next(iter(told.values())):g} s: they shoot each other all "
                       "the same, that much later")
 
@@ -95,10 +95,10 @@ def delay_wrong_way(config: SourceConfig, budget: float) -> Iterator[Diagnostic]
     cib = config.cib
     if not config.is_two_node or not fences(cib):
         return
-    told = delays(config)
+    told = fencing_delays_s(config)
     preferred = set()
-    for unit in sorted({one.unit for one in cib.resources}):
-        told_of = scores(config, {unit, *(one.id for one in cib.units[unit])}, promoted=True)
+    for unit in sorted({one.top_level_id for one in cib.resources}):
+        told_of = location_scores(config, {unit, *(one.id for one in cib.primitives_in[unit])}, promoted=True)
         best = max((told_of.get(name, 0) for name in config.members), default=0)
         where = {name for name in config.members if told_of.get(name, 0) == best}
         preferred |= where if len(where) == 1 else set()
@@ -109,8 +109,8 @@ def delay_wrong_way(config: SourceConfig, budget: float) -> Iterator[Diagnostic]
     home = next(iter(preferred))
     other = next((name for name in told if name != home), None)
     if home in told and other is not None and told[other] > told[home]:
-        places = next(((one.place, one.parameters.get("pcmk_delay_base", ("", one.place))[1]) for one in cib.devices
-                       if other in hosts(one)), (cib.source.at(1),))
+        places = next(((one.location, one.parameters.get("pcmk_delay_base", ("", one.location))[1]) for one in cib.devices
+                       if other in fence_targets(one)), (cib.source.at(1),))
         yield diagnostic_at(*places, message=f"the delay protects {other}, while the services prefer {home}: in a split the node "
                              "that serves is shot")
 
@@ -123,26 +123,26 @@ def on_its_own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     cib = config.cib
     if not fences(cib):
         return
-    banned = {one.id: set(config.members) - set(allowed(config, {one.id})) for one in cib.devices}
-    left = set(config.members) - {host for one in cib.devices for host in hosts(one)}  # that is told
+    banned = {one.id: set(config.members) - set(allowed_nodes(config, {one.id})) for one in cib.devices}
+    left = set(config.members) - {host for one in cib.devices for host in fence_targets(one)}  # that is told
     for device in cib.devices:
-        told = hosts(device)
-        where = allowed(config, {device.id})
+        told = fence_targets(device)
+        where = allowed_nodes(config, {device.id})
         if any(strange_nodes(config, one) for one in cib.constraints("rsc_location")
-               if device.id in cib.located(one)):
+               if device.id in cib.location_targets(one)):
             continue  # it was meant to be kept off: the name is wrong
         if not banned[device.id] and any(set(told) < others for others in banned.values()):
             continue  # the ban stands at another device, which is told
-        if device.type in ASK_ONLY or is_sbd(device):
+        if device.type in NON_ISOLATING_AGENTS or is_sbd(device):
             continue  # there is nothing to reach but the node itself, or a disk that all have
         if left and (banned[device.id] == left or len(cib.devices) == 1):
             continue  # it is for whom nobody fences: its list is wrong
         if len(told) == 1 and told[0] in config.members and told[0] in where and len(where) > 1:
             # it was kept off another one, which is no use
-            wrong = [cib.at(one) for one in cib.constraints("rsc_location") if device.id in cib.located(one)
+            wrong = [cib.at(one) for one in cib.constraints("rsc_location") if device.id in cib.location_targets(one)
                      and points(one.get("score", "0")) < 0]
             # Pacemaker does without: where no device is kept off any node, nobody forgot it
-            yield diagnostic_at(*wrong, device.place, is_note=not any(banned.values()),
+            yield diagnostic_at(*wrong, device.location, is_note=not any(banned.values()),
                      message=f"{device.id} fences {told[0]} and may run there: while it does, its monitor tells nothing "
                           "of whether the others reach it")
 
@@ -152,16 +152,16 @@ def on_its_own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 def nowhere(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A device that no node may use, a node that no device fences."""
     cib = config.cib
-    if not fences(cib) or lets_nobody(config):
+    if not fences(cib) or nothing_may_run(config):
         return
-    fenced = {short_name(host) for device in cib.devices for host in hosts(device)}
+    fenced = {short_name(host) for device in cib.devices for host in fence_targets(device)}
     is_whole = {short_name(name) for name in config.members} <= fenced
     exchanged = _exchanged(config, budget)
     for device in cib.devices:
         if exchanged & {place for _, place in device.parameters.values()}:
             continue
-        bans = [one for one in cib.constraints("rsc_location") if device.id in cib.located(one)]
-        own, where = hosts(device), allowed(config, {device.id})
+        bans = [one for one in cib.constraints("rsc_location") if device.id in cib.location_targets(one)]
+        own, where = fence_targets(device), allowed_nodes(config, {device.id})
         if not bans or len(where) > 1 or (where and where[0] not in own):
             continue
         if where and (not is_whole or (len(own) > 1 and device.type in BMCS)):
@@ -173,7 +173,7 @@ def nowhere(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
         else:
             what = (f"is banned from every node, so that nobody can use it: {', '.join(own) or 'what it fences'} can't "
                     "be fenced")
-        yield diagnostic_at(*places, message=f"{device.id} {what}", node=single(config, where or own))
+        yield diagnostic_at(*places, message=f"{device.id} {what}", node=single_member(config, where or own))
 
 
 @cib_rule("fencing-late", "Pacemaker Explained, Fencing: pcmk_delay_base, pcmk_delay_max, priority-fencing-delay",
@@ -184,7 +184,7 @@ def late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = [(word, *device.parameters[word]) for device in cib.devices
             for word in ("pcmk_delay_base", "pcmk_delay_max", "delay") if word in device.parameters]
     if (first := config.option("priority-fencing-delay")) is not None:
-        told.append(("priority-fencing-delay", first.value, first.place))
+        told.append(("priority-fencing-delay", first.value, first.location))
     for word, value, place in told if fences(cib) else ():
         waits_ = max((seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0)
         if waits_ >= _LATE:
@@ -198,7 +198,7 @@ def nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib = config.cib
     if not fences(cib) or not cib.devices:
         return
-    told = {device.id: hosts(device) for device in cib.devices}
+    told = {device.id: fence_targets(device) for device in cib.devices}
 
     def known_as(name: str) -> str:
         # Pacemaker compares whole names, in any case of letters; where the CIB has no nodes nobody knows them so well
@@ -213,8 +213,8 @@ def nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if missing:
             lists = [cib.devices[0].parameters[word][1] for word in ("pcmk_host_list", "pcmk_host_map")
                      if word in cib.devices[0].parameters] if len(cib.devices) == 1 else []
-            yield diagnostic_at(*(one.place for one in cib.devices), *lists, message=f"no device fences {' and '.join(missing)}",
-                     node=single(config, missing[:1]))
+            yield diagnostic_at(*(one.location for one in cib.devices), *lists, message=f"no device fences {' and '.join(missing)}",
+                     node=single_member(config, missing[:1]))
     for device in cib.devices:
         if not told[device.id] and device.value("pcmk_host_check") == "static-list":
             yield diagnostic_at(device.parameters["pcmk_host_check"][1], message=f"{device.id}: pcmk_host_check is static-list, and "
@@ -222,7 +222,7 @@ def nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         strangers = [host for host in told[device.id] if host in strange]
         if strangers:
             place = next((place for name, (_, place) in device.parameters.items() if name.startswith("pcmk_host_")),
-                         device.place)
+                         device.location)
             yield diagnostic_at(place, message=f"{device.id}: {', '.join(strangers)} is no node of the cluster: it fences "
                                  "nobody")
 
@@ -239,9 +239,9 @@ def too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for device in cib.devices:
         own = next((name for name in ("pcmk_reboot_timeout", "pcmk_off_timeout") if name in device.parameters), None)
         time = (seconds(device.value(own)) or given) if own else given
-        needs, sum_ = fencing_seconds(config, device)
+        needs, sum_ = minimum_fencing_s(config, device)
         if time < needs:
-            place = device.parameters[own][1] if own else told.place if told else device.place
+            place = device.parameters[own][1] if own else told.location if told else device.location
             beside = [device.parameters[name][1] for name in ("power_wait",) if name in device.parameters]
             places, texts = found.setdefault(place, ([], []))
             places += beside
@@ -249,13 +249,13 @@ def too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                          f"s: {sum_}: its fencing always fails")
             continue
         if device.type == "fence_kdump" and time < (wait := seconds(device.value("timeout", "60")) or 60.0):
-            yield diagnostic_at(device.parameters[own][1] if own else told.place if told else device.place, device.place,
+            yield diagnostic_at(device.parameters[own][1] if own else told.location if told else device.location, device.location,
                      message=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} waits for up to {wait:g} s for a "
                           "node that writes its memory: it is given up before that, and the dump is cut short")
-        if time < waits(device) and device.type.startswith("fence_") and device.type not in _NO_POWER:
-            yield diagnostic_at(device.parameters[own][1] if own else told.place if told else device.place,
+        if time < power_timeout_s(device) and device.type.startswith("fence_") and device.type not in _NO_POWER:
+            yield diagnostic_at(device.parameters[own][1] if own else told.location if told else device.location,
                      message=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} ({device.type}) waits for up to "
-                          f"{waits(device):g} s until the node is off (power_timeout): it is given up before that")
+                          f"{power_timeout_s(device):g} s until the node is off (power_timeout): it is given up before that")
     for place, (places, texts) in found.items():
         yield diagnostic_at(place, *places, message="; ".join(texts))
 

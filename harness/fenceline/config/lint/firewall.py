@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import InputFile, lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import InputFile, numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 
 _DROPS = re.compile(r":INPUT DROP\b|-P INPUT DROP\b|-A INPUT -j (DROP|REJECT)\b|.*hook input .*policy drop",
                     re.IGNORECASE)
@@ -19,7 +19,7 @@ _PROTOCOL = re.compile(r"(?:-p|--protocol|ip protocol|meta l4proto)\s+\{?\s*(\w+
 
 def _lets_in(file: InputFile, protocol: str, port: int) -> bool:
     """Whether some line accepts what comes to ``port`` (0: the protocol has none), from whomever."""
-    for _, _, line in lines([file]):
+    for _, _, line in numbered_lines([file]):
         text = line.partition("#")[0]
         if not re.search(r"\baccept\b", text, re.IGNORECASE) or _FOR_OTHERS.search(text) or re.search(
                 r"policy accept|:\w+ ACCEPT", text, re.IGNORECASE):
@@ -54,8 +54,8 @@ def _needed(config: SourceConfig) -> Iterator[tuple[str, str, int]]:
 @rule("filtered-out", "corosync.conf(5), mcastport; drbd.conf(5), address; iptables(8), nft(8)", "the nodes start")
 def filtered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A packet filter that keeps the nodes from each other."""
-    for file in config.own:
-        drops = [source.at(number) for source, number, line in lines([file]) if _DROPS.match(line.strip())]
+    for file in config.service_files:
+        drops = [source.at(number) for source, number, line in numbered_lines([file]) if _DROPS.match(line.strip())]
         for what, protocol, port in dict.fromkeys(_needed(config)) if drops else ():
             names = ("vrrp", "112") if protocol == "vrrp" else (protocol,)
             if not any(_lets_in(file, name, port) for name in names):

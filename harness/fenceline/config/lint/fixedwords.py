@@ -6,9 +6,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.alike import nearly
+from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import File, SourceConfig
+from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.lint.haproxy import sections
 
@@ -93,12 +93,12 @@ _CMAN = {name: words.split() for name, words in {
     "ip": "address family monitor_link nfslock sleeptime disable_rdisc prefer_interface nfsrestart ref"}.items()}
 
 
-def _slips(file: File, block: Directive, known: frozenset[str], within: frozenset[str] | None) -> Iterator[
+def _slips(file: BlockFile, block: Directive, known: frozenset[str], within: frozenset[str] | None) -> Iterator[
         tuple[str, str, str]]:
     """(place, the word, what was meant) of what stands in ``block``, and in those blocks of it that are ``within``."""
     there = {one.name for one in block.body or ()}
     for one in block.body or ():
-        meant = "" if len(one.name) < 4 or one.name.startswith(("$", "@", "~")) else nearly(one.name, known)
+        meant = "" if len(one.name) < 4 or one.name.startswith(("$", "@", "~")) else intended_name(one.name, known)
         if meant and (one.body is not None or meant not in there):
             yield file.at(one), one.name, meant
         elif one.body is not None and (within is None or one.name in within):
@@ -136,7 +136,7 @@ def of_heartbeat(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One such word, and heartbeat does not start."""
     for one in config.ha_cf:
         for line, words in one.lines:
-            if meant := nearly(words[0].lower(), _WORDS["heartbeat"]):
+            if meant := intended_name(words[0].lower(), _WORDS["heartbeat"]):
                 yield diagnostic_at(one.at(line), message=f"there is no {words[0]}, but {meant}: heartbeat does not start")
         for word, (known, what) in _HEARTBEAT_TAKES.items():
             for line, words in one.all(word):
@@ -151,7 +151,7 @@ def of_proxies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 if one.kind in ("global", "defaults", "frontend", "backend", "listen")):
         for number, words in one.lines:
             name = words[1] if words[0] == "no" and len(words) > 1 else words[0]
-            if len(name) > 3 and (meant := nearly(name, _WORDS["haproxy"])):
+            if len(name) > 3 and (meant := intended_name(name, _WORDS["haproxy"])):
                 yield diagnostic_at(one.source.at(number), message=f"there is no {name}, but {meant}: HAProxy does not start with it")
 
 
@@ -161,6 +161,6 @@ def of_cman(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     source, root = config.cluster_conf or (None, None)
     for one in root.walk() if root is not None else ():
         for word in one.attributes if one.tag in _CMAN else ():
-            if (meant := nearly(word, _CMAN[one.tag])) and meant not in one.attributes:
+            if (meant := intended_name(word, _CMAN[one.tag])) and meant not in one.attributes:
                 yield diagnostic_at(source.at(one.line), message=f"<{one.tag}> has no {word}, but {meant}: cman does not start with "
                                                    "it, or ignores it")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.advice import ADDRESSES
+from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 
 _WHY = {"ordered": "its members start at once, what needs a disk before that is mounted",
@@ -18,12 +18,12 @@ def loose(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group whose members are not together, or in no order."""
     cib = config.cib
     for one in cib.root.walk():
-        members = cib.units.get(one.get("id"), ()) if one.tag == "group" else ()
+        members = cib.primitives_in.get(one.get("id"), ()) if one.tag == "group" else ()
         meta = cib.meta_of(one) if len(members) > 1 else {}
         for word, why in _WHY.items():
             # addresses need nothing of each other
             if not is_true(meta, word, True) and not (word == "ordered" and all(
-                    part.type in (*ADDRESSES, "IPv6addr") for part in members)):
+                    part.type in (*ADDRESS_AGENTS, "IPv6addr") for part in members)):
                 yield diagnostic_at(meta[word][1], message=f"{one.get('id')}: {word} is off: {why}")
 
 
@@ -34,10 +34,10 @@ def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for told in cib.constraints("rsc_colocation", "rsc_order"):
         is_order = told.tag == "rsc_order"
         one, other = (told.get(word) for word in (("then", "first") if is_order else ("rsc", "with-rsc")))
-        group = next((members for name, members in cib.units.items() if name not in cib.clones
+        group = next((members for name, members in cib.primitives_in.items() if name not in cib.clones
                       and {one, other} <= {part.id for part in members}), None)
         inside = next((name for name, part in ((one, other), (other, one)) if name != part and name not in cib.clones
-                       and part in {member.id for member in cib.units.get(name, ())}), None)
+                       and part in {member.id for member in cib.primitives_in.get(name, ())}), None)
         if inside and is_order and told.get("kind", "Mandatory") == "Mandatory" and told.get("score") != "0":
             yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} waits for {other}, and one of them is a part of the "
                                         "other: neither is ever done")

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import PurePosixPath
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.paths import is_under
 
 #: Folders of one machine, which nobody copies.
@@ -29,7 +29,7 @@ def _guests(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
 def _shared(config: SourceConfig) -> set[str]:
     """The folders that all nodes mount."""
     found = {one.value("directory") for one in (config.cib.resources if config.cib else ())
-             if one.type == "Filesystem" and (one.cloned is not None or one.value("fstype").startswith("nfs"))}
+             if one.type == "Filesystem" and (one.clone is not None or one.value("fstype").startswith("nfs"))}
     if config.cluster_conf is not None:
         found |= {one.get("mountpoint") for one in config.cluster_conf[1].walk() if one.tag in ("clusterfs", "netfs")}
     return found - {"", "/"}
@@ -56,9 +56,9 @@ def of_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def disk_of_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A machine that all nodes know, and whose disk is on one of them."""
     known, shared = {PurePosixPath(path).name for _, path, _ in _guests(config)}, _shared(config)
-    for file in config.own if shared else ():
+    for file in config.service_files if shared else ():
         for match in re.finditer(r"<source\s+file=[\"'](/[^\"']+)", file.source.text):
-            if file.base in known and not _is_in(match[1], shared):
+            if file.basename in known and not _is_in(match[1], shared):
                 yield diagnostic_at(file.source.at(file.source.line_of(match.start())),
                          message=f"{match[1]} is on one node's own disk, and all nodes have {', '.join(sorted(shared))}: "
                               "another one can't start the machine")
@@ -81,7 +81,7 @@ def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     source, root = config.cluster_conf or (None, None)
     for one in (one for one in root.walk() if one.tag == "vm") if root is not None else ():
         name = one.get("name")
-        for file in (file for file in config.own if file.base in (f"{name}.xml", name)):
+        for file in (file for file in config.service_files if file.basename in (f"{name}.xml", name)):
             text, at_ = file.source.text, file.source
             told = re.search(r"^\s*<name>([^<]+)</name>", text, re.MULTILINE)
             if told and told[1] != name:

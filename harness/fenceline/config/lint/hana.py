@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REPLICATION_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import read_ini
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import read_ini
 from fenceline.config.convert.cibvalues import is_true
 
 _TOLD = "SAPHanaSR(7), SAPHanaSR.py(7): global.ini, sudoers"
@@ -21,14 +21,14 @@ def without_hook(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that does not tell the cluster that its replication broke."""
     if not any(one.type in ("SAPHana", "SAPHanaController") for one in config.cib.resources):
         return
-    for file in config.own:
+    for file in config.service_files:
         told = read_ini(file)
-        if "global.ini" not in (file.on_node or file.name) and "system_replication" not in told.heads:
+        if "global.ini" not in (file.path_on_node or file.name) and "system_replication" not in told.sections:
             continue
-        hooks = [value for (section, word), (value, _) in told.told.items()
+        hooks = [value for (section, word), (value, _) in told.options.items()
                  if section.startswith("ha_dr_provider") and word == "provider"]
         if not any(_HOOK.search(one) for one in hooks):
-            yield diagnostic_at(told.heads.get("system_replication", file.source.at(1)),
+            yield diagnostic_at(told.sections.get("system_replication", file.source.at(1)),
                      message="no [ha_dr_provider_SAPHanaSR]: the cluster learns too late that the replication broke, and "
                           "promotes a site without the last records")
 
@@ -37,7 +37,7 @@ def without_hook(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def not_allowed(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A hook that may set the attribute of another system only."""
     systems = {one.value("SID").lower() for one in config.cib.resources if one.type.startswith("SAPHana")} - {""}
-    for source, number, line in lines(config.own if systems else ()):
+    for source, number, line in numbered_lines(config.service_files if systems else ()):
         match = re.match(r"\s*(?!#)(?:(\w{3})adm\s)?.*crm_attribute.*\bhana_(\w{3})_", line)
         strange = [one for one in match.groups() if one and one.lower() not in systems] if match else []
         if strange:
@@ -52,11 +52,11 @@ def stops_along(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib = config.cib
 
     def runs(unit: str, *types: str) -> bool:
-        return any(one.type in types for one in cib.units.get(unit, ()))
+        return any(one.type in types for one in cib.primitives_in.get(unit, ()))
     for one in cib.constraints("rsc_order"):
         is_firm = one.get("kind", "Mandatory").lower() == "mandatory" and one.get("score") != "0" and is_true(
             {"symmetrical": (one.get("symmetrical"), "")}, "symmetrical", True)
         if is_firm and any(runs(first, "SAPHanaTopology") and runs(then, "SAPHana", "SAPHanaController")
-                           for then, first in cib.ties(one)):
+                           for then, first in cib.dependencies(one)):
             yield diagnostic_at(cib.at(one), message=f"{one.get('id')} is mandatory both ways: when the topology's agent fails, "
                                        "which only looks, the database is stopped")

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from fenceline.config.adopt.cibview import short_name
+from fenceline.config.source.cib_view import short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.convert.source import Source
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
@@ -29,13 +29,13 @@ def not_ready(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     def moves(server: str) -> bool:
         started = [word for one in config.haresources for _, words in one.lines for word in words[1:]]
         return any(re.search(server, word) for word in started) or (config.cib is not None and any(
-            re.search(server, one.type) and one.cloned is None for one in config.cib.resources))
-    told = [(source.at(number), match[1]) for source, number, line in lines(config.own)
+            re.search(server, one.type) and one.clone is None for one in config.cib.resources))
+    told = [(source.at(number), match[1]) for source, number, line in numbered_lines(config.service_files)
             if (match := re.match(r"\s*net\.ipv4\.ip_nonlocal_bind\s*=\s*(\d)", line))]
     if any(value != "0" for _, value in told) or (not told and any(
             "ip_nonlocal_bind" in one.source.text for one in config.files)):
         return
-    for one in config.own:
+    for one in config.service_files:
         binds = [(one.source.at(number), match[2]) for number, line in enumerate(one.source.text.splitlines(), 1) if (
             match := re.match(r"\s*(bind|listen)\s+\[?([\da-fA-F.:]+?)\]?:\d", line.partition("#")[0], re.I))
             and match[2] in there and not re.search(r"\btransparent\b", line)
@@ -75,7 +75,7 @@ class Section:
 
 def sections(config: SourceConfig) -> Iterator[list[Section]]:
     """The sections of each haproxy.cfg; a service's own file may be another daemon's."""
-    for one in config.own:
+    for one in config.service_files:
         if not re.search(r"^(backend|listen)\s", one.source.text, re.MULTILINE):
             continue
         found: list[tuple[tuple[str, ...], list[tuple[int, tuple[str, ...]]]]] = []
@@ -246,7 +246,7 @@ def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         shut = {place: address for place, address in for_clients if re.match(r"127\.|localhost:|\[?::1\]?:", address)}
         if shut and there and all(place in shut for place, _ in for_clients) and not any(
                 address in one.source.text for address in shut.values()
-                for one in config.own if one.source is not file[0].source):
+                for one in config.service_files if one.source is not file[0].source):
             yield diagnostic_at(*shut, message=f"HAProxy listens on {' '.join(shut.values())} alone: nobody reaches it at "
                                  f"{', '.join(sorted(there))}")
 

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.advice import CLUSTER_FILESYSTEMS
+from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import Settings
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import LineFile
 from fenceline.config.convert.drbd import devices_of
 from fenceline.config.convert.volumes import volume_of
 
@@ -69,7 +69,7 @@ def unknown_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                              "(Bad nodename in haresources)")
 
 
-def _lines(config: SourceConfig) -> Iterator[tuple[Settings, int, list[str]]]:
+def _lines(config: SourceConfig) -> Iterator[tuple[LineFile, int, list[str]]]:
     """(the file, the line, what it starts from left to right) of each."""
     for one in config.haresources:
         for line, words in one.lines:

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from itertools import permutations
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.alike import nearly
+from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_REJOIN, RULES, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import InputFile
-from fenceline.config.adopt.original import File, SourceConfig
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.convert.keepalivedtext import INCLUDES
@@ -31,7 +31,7 @@ _TRACKS = {"track_script": "vrrp_script", "track_process": "vrrp_track_process",
 class Instance(VrrpInstance):
     """A vrrp_instance of one director."""
 
-    file: File
+    file: BlockFile
 
     def at(self, *names: str) -> str:
         """Where the last of ``names`` stands; the instance where it has none."""
@@ -42,7 +42,7 @@ class Instance(VrrpInstance):
         """The sync group that it is in, or is meant to be: that a member is misspelt is told by itself."""
         names = {one.words[1] for one in self.file.root.all("vrrp_instance") if len(one.words) > 1}
         return next((one for one in self.file.root.all("vrrp_sync_group") if any(
-            self.block.words[1] in (word, nearly(word, names)) for member in one.inside("group")
+            self.block.words[1] in (word, intended_name(word, names)) for member in one.inside("group")
             for word in member.words)), None)
 
 
@@ -62,7 +62,7 @@ def instances(config: SourceConfig) -> dict[str, list[Instance]]:
     return found
 
 
-def defined(config: SourceConfig, home: File, tag: str, name: str) -> tuple[File, Directive] | None:
+def defined(config: SourceConfig, home: BlockFile, tag: str, name: str) -> tuple[BlockFile, Directive] | None:
     """The ``tag`` called ``name``: the director's own, or that of a file that it includes."""
     found = [(one, block) for one in config.keepalived for block in one.root.all(tag) if block.words[1:2] == (name,)
              and (one is home or not any(True for _ in one.root.all("vrrp_instance")))]
@@ -72,7 +72,7 @@ def defined(config: SourceConfig, home: File, tag: str, name: str) -> tuple[File
 def script_of(config: SourceConfig, command: str) -> InputFile | None:
     """The script that ``command`` runs, if it was handed over."""
     paths = [word.strip("\"'") for word in command.split() if "/" in word]
-    return next((file for path in paths[:1] for file in config.own if file.base == PurePosixPath(path).name), None)
+    return next((file for path in paths[:1] for file in config.service_files if file.basename == PurePosixPath(path).name), None)
 
 
 def _ignores_weights(group: Directive | None) -> bool:

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from difflib import get_close_matches
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import InputFile
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere
 
 
@@ -28,7 +28,7 @@ class Virtual:
 
 
 def _files(config: SourceConfig) -> Iterator[InputFile]:
-    return (one for one in config.own if re.search(r"^virtual\s*=", one.source.text, re.MULTILINE)
+    return (one for one in config.service_files if re.search(r"^virtual\s*=", one.source.text, re.MULTILINE)
             and re.search(r"^\s+real\s*=", one.source.text, re.MULTILINE))
 
 
@@ -59,7 +59,7 @@ def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if re.fullmatch(r"[\d.]+\.[\d.]+", address) and there and address not in there:
             yield diagnostic_at(one.place, message=f"virtual={one.address}: the cluster moves {', '.join(sorted(there))}, and not "
                                      "this address: nobody answers there")
-    names = [one.base for one in _files(config)]
+    names = [one.basename for one in _files(config)]
     for file in config.haresources:
         for line, words in file.lines:
             for word in words:

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.placing import together
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.placement import colocated_services
 from fenceline.config.convert.cib import until_restart
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 from fenceline.config.convert.xmltree import Element, parse_xml
@@ -74,7 +74,7 @@ def goes_home(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service that is to stay where it is, and prefers a node to everything."""
     cib = config.cib
     for told in cib.constraints("rsc_location"):
-        mine = [one for name in cib.located(told) for one in cib.units.get(name, ())]
+        mine = [one for name in cib.location_targets(told) for one in cib.primitives_in.get(name, ())]
         stays = [one for one in mine if points(one.meta.get("resource-stickiness", ("", ""))[0]) > 0]
         sticky = sum(points(one.meta["resource-stickiness"][0]) for one in stays)
         score = points(told.get("score"))
@@ -83,7 +83,7 @@ def goes_home(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if stays and is_firm and told.get("node") and not told.get("id").startswith("cli-"):
             than = "everything" if score >= INFINITY else f"others by {score}, more than the {sticky} of where it is"
             yield diagnostic_at(cib.at(told), is_note=True,
-                     message=f"{stays[0].unit} prefers {told.get('node')} to {than}, and its resource-stickiness means "
+                     message=f"{stays[0].top_level_id} prefers {told.get('node')} to {than}, and its resource-stickiness means "
                           "nothing: it moves again, and is away again, when that node returns")
 
 
@@ -91,13 +91,13 @@ def goes_home(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def balanced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several services that nothing keeps where they are: they are dealt out anew when a node returns."""
     cib = config.cib
-    placed = {name for one in cib.constraints("rsc_location") for name in cib.located(one)}
-    kept = {one.unit for one in cib.resources if points(one.meta.get("resource-stickiness", ("0", ""))[0])}
-    free = [parts for unit, parts in together(cib).items() if unit not in cib.clones.keys() | cib.tied | kept
+    placed = {name for one in cib.constraints("rsc_location") for name in cib.location_targets(one)}
+    kept = {one.top_level_id for one in cib.resources if points(one.meta.get("resource-stickiness", ("0", ""))[0])}
+    free = [parts for unit, parts in colocated_services(cib).items() if unit not in cib.clones.keys() | cib.constrained_ids | kept
             and not placed & {unit, *(one.id for one in parts)}]
     if len(free) > 1 and len(config.members) > 1:
-        yield diagnostic_at(*(parts[0].place for parts in free), is_note=True,
-                 message=f"{' and '.join(parts[0].unit for parts in free)} have no resource-stickiness: Pacemaker deals "
+        yield diagnostic_at(*(parts[0].location for parts in free), is_note=True,
+                 message=f"{' and '.join(parts[0].top_level_id for parts in free)} have no resource-stickiness: Pacemaker deals "
                       "them out evenly: when a lost node returns one of them is moved there, and is away again")
 
 
@@ -106,7 +106,7 @@ def maintenance(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The whole cluster is left alone."""
     for word, means in (("maintenance-mode", "does nothing"), ("stop-all-resources", "runs nothing")):
         if config.cib is not None and config.cib.is_on(word, False):
-            yield diagnostic_at(config.option(word).place, message=f"{word} is on: the cluster {means}")
+            yield diagnostic_at(config.option(word).location, message=f"{word} is on: the cluster {means}")
 
 
 @rule("left-stopped", "Pacemaker Explained, meta attributes: target-role, is-managed", SHOWN_BY_POWER_LOSS)
@@ -117,7 +117,7 @@ def stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         value, place = one.meta.get("target-role", ("", ""))
         if value.lower() == "stopped":
             places.setdefault(place, []).append(f"{one.id} is stopped (target-role)")
-        if value.lower() in ("slave", "unpromoted") and one.cloned is not None:
+        if value.lower() in ("slave", "unpromoted") and one.clone is not None:
             places.setdefault(place, []).append(f"{one.id} is never promoted (target-role={value})")
         if "is-managed" in one.meta and not is_true(one.meta, "is-managed", True):
             places.setdefault(one.meta["is-managed"][1], []).append(f"{one.id} is not managed (is-managed=false)")

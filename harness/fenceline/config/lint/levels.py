@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Cib, number, short_name
-from fenceline.config.adopt.fencetimes import ASK_ONLY, hosts, single
+from fenceline.config.source.cib_view import Cib, natural_number, short_name
+from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.fencelevels import devices_in
 from fenceline.config.convert.xmltree import Element
 
@@ -37,10 +37,10 @@ def only_asked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for node in config.members if cib.is_on("stonith-enabled", True) else ():
         mine = [one for one in every if node in targets_of(cib, config.members, one)[1]]
         names = {name for one in mine for name in devices_in(one)}
-        told = [one for one in cib.devices if (one.id in names if mine else not hosts(one) or short_name(node) in {
-            short_name(host) for host in hosts(one)})]
-        if told and all(one.type in ASK_ONLY for one in told):
-            yield diagnostic_at(*(map(cib.at, mine) if mine else [one.place for one in told]), node=single(config, [node]),
+        told = [one for one in cib.devices if (one.id in names if mine else not fence_targets(one) or short_name(node) in {
+            short_name(host) for host in fence_targets(one)})]
+        if told and all(one.type in NON_ISOLATING_AGENTS for one in told):
+            yield diagnostic_at(*(map(cib.at, mine) if mine else [one.location for one in told]), node=single_member(config, [node]),
                      message=f"{node} has {' and '.join(one.id for one in told)} alone, which switches nothing: when it "
                           "has no power, or hangs, it is never fenced, and nobody takes over")
 
@@ -50,11 +50,11 @@ def too_late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who writes his dump is switched off meanwhile."""
     cib = config.cib
     dumps = {one.id for one in cib.devices if one.type == "fence_kdump"}
-    switches = {one.id for one in cib.devices if one.type not in ASK_ONLY}
+    switches = {one.id for one in cib.devices if one.type not in NON_ISOLATING_AGENTS}
     every = [one for block in cib.root.all("fencing-topology") for one in block.all("fencing-level")]
     for one in every:
         names = set(devices_in(one))
-        before = [other for other in every if number(other.get("index")) < number(one.get("index"))
+        before = [other for other in every if natural_number(other.get("index")) < natural_number(one.get("index"))
                   and targets_of(cib, config.members, other) == targets_of(cib, config.members, one)]
         first = next((other for other in before if switches & set(devices_in(other))), None)
         if names and names <= dumps and first is not None and not any(dumps & set(devices_in(other))
@@ -68,7 +68,7 @@ def too_late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def levels(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A level for nobody, with a device that there is not, or with one that fences others."""
     cib = config.cib
-    told = {device.id: {short_name(host) for host in hosts(device)} for device in cib.devices}
+    told = {device.id: {short_name(host) for host in fence_targets(device)} for device in cib.devices}
     every = [one for block in cib.root.all("fencing-topology") for one in block.all("fencing-level")]
     own = {short_name(one.get("target")) for one in every if one.get("target")}
     for one in every:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import number, short_name
+from fenceline.config.source.cib_view import natural_number, short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
+from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.lint.quorum import votes
 
 
@@ -18,12 +18,12 @@ def incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     cipher, digest = corosync.last("totem", "crypto_cipher"), corosync.last("totem", "crypto_hash")
     if cipher and digest and cipher.value != "none" and digest.value == "none":
-        yield diagnostic_at(digest.place, cipher.place, message=f"crypto_cipher {cipher.value} and crypto_hash none: Corosync does "
+        yield diagnostic_at(digest.location, cipher.location, message=f"crypto_cipher {cipher.value} and crypto_hash none: Corosync does "
                                                   "not encrypt without a hash, and does not start")
     way, secure = corosync.last("totem", "transport"), corosync.last("totem", "secauth")
     if cipher and cipher.value != "none" and digest is None and way and way.value == "knet" and not (
             secure and secure.value == "on"):
-        yield diagnostic_at(cipher.place, message=f"crypto_cipher {cipher.value} without crypto_hash, which is none since Corosync "
+        yield diagnostic_at(cipher.location, message=f"crypto_cipher {cipher.value} without crypto_hash, which is none since Corosync "
                                     "3: it does not start")
     lists = list(corosync.root.all("nodelist"))
     if lists and "totem {" in corosync.source.text and not any(corosync.root.all("quorum", "service")):
@@ -52,11 +52,11 @@ def noticed_late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if not nodes or not all(node.last("ring1_addr", "ring1_addr:") for node in nodes):
         return
     told = corosync.last("totem", "token")
-    token = number(told.value) if told else 3000
+    token = natural_number(told.value) if told else 3000
     for one in (one for link in interfaces_of(corosync) for one in link.all("knet_ping_timeout",
                                                                            "knet_ping_timeout:")):
-        if number(one.value) >= token > 0:
-            yield diagnostic_at(corosync.at(one), *([told.place] if told else []),
+        if natural_number(one.value) >= token > 0:
+            yield diagnostic_at(corosync.at(one), *([told.location] if told else []),
                      message=f"knet_ping_timeout is {one.value} ms, and the token {token} ms: a link that is cut is given "
                           "up after the node is: the second one is of no use")
 
@@ -68,13 +68,13 @@ def device_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = corosync.last("quorum", "device", "votes") if corosync else None
     how = corosync.last("quorum", "device", "net", "algorithm") if corosync else None
     if told is None and how is not None and how.value == "ffsplit" and len(nodes_of(corosync)) > 2:
-        yield diagnostic_at(how.place, message=f"the quorum device has no votes: they are {votes(corosync) - 1} by default, and "
+        yield diagnostic_at(how.location, message=f"the quorum device has no votes: they are {votes(corosync) - 1} by default, and "
                                  "ffsplit wants 1: corosync-qdevice does not start")
     if told is None or not told.value.isdigit() or not nodes_of(corosync):
         return
     wanted = votes(corosync) - 1 if how and how.value == "lms" else 1
     if int(told.value) != wanted and corosync.last("quorum", "device", "net", "host"):
-        yield diagnostic_at(told.place, *([how.place] if how else []),
+        yield diagnostic_at(told.location, *([how.location] if how else []),
                  message=f"the quorum device has {told.value} votes, and {how.value if how else 'ffsplit'} wants "
                       f"{wanted} with {len(nodes_of(corosync))} nodes: a partition has quorum that must not, or none "
                       "has it")
@@ -85,7 +85,7 @@ def of_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node that has as many votes as all others."""
     source, root = config.cluster_conf or (None, None)
     found = list(root.walk()) if root else []
-    told = [(number(one.get("votes", "1")), one) for one in found if one.tag == "clusternode"]
+    told = [(natural_number(one.get("votes", "1")), one) for one in found if one.tag == "clusternode"]
     whole = sum(count for count, _ in told)
     for count, one in told if len(told) > 2 and not any(one.tag == "quorumd" for one in found) else ():
         if 2 * count >= whole:
@@ -93,7 +93,7 @@ def of_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                                                "others together have no quorum")
     corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
-    for node in nodes if len(nodes) > 2 and not config.has_device else ():
+    for node in nodes if len(nodes) > 2 and not config.has_quorum_device else ():
         told = node.last("quorum_votes", "quorum_votes:")
         if told is not None and told.value.isdigit() and 2 * int(told.value) >= votes(corosync):
             yield diagnostic_at(corosync.at(told), message=f"this node has {told.value} of {votes(corosync)} votes: when it is lost, "
@@ -105,8 +105,8 @@ def names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that Pacemaker knows by another name than Corosync."""
     corosync, cib = config.corosync, config.cib
     nodes = nodes_of(corosync) if corosync else []
-    if config.renamed:
-        old, new, place = config.renamed
+    if config.misspelled_node:
+        old, new, place = config.misspelled_node
         yield diagnostic_at(place, message=f"there is a node {old} here, and all others call it {new}: what they say of it holds for "
                              "nobody")
     if cib is None or not cib.nodes or not nodes or not corosync.root.body:

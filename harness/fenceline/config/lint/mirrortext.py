@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.adopt.cibview import short_name
+from fenceline.config.source.cib_view import short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig, nodes_of
+from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of
 from fenceline.config.convert.drbd import devices_of

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.alike import nearly
+from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.storage import mirrors
 
 _LOST = "the active node loses its power while records are written"
@@ -49,7 +49,7 @@ def words(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                                              "none, and stops writing (a third one without a disk would decide)")
         for (section, word), known in _VALUES.items():
             for file, told in mirror.all((section,), word)[-1:]:
-                if told.value not in known and nearly(told.value, known) and file.at(told) not in seen:
+                if told.value not in known and intended_name(told.value, known) and file.at(told) not in seen:
                     seen.add(file.at(told))
                     yield diagnostic_at(file.at(told), message=f"{word} is {told.value}, which is none of {', '.join(known)}: DRBD "
                                                  "does not start")

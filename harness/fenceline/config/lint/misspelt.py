@@ -6,10 +6,10 @@ import re
 from collections.abc import Collection, Iterator
 
 from fenceline.config.adopt.agents import KNOWN_PORTS
-from fenceline.config.adopt.alike import nearly
+from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, RULES, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.advised import ADVISED
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.lint.checks import DAEMONS
@@ -35,18 +35,18 @@ _TIMES = ("failure-timeout", "stonith-timeout", "cluster-recheck-interval", "dc-
 @rule("agent-misspelt", "Pacemaker Explained, resource classes: the agent is a file of that name", SHOWN_BY_POWER_LOSS)
 def agents(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent, or a unit, that there is not."""
-    own = " ".join(one.source.text + one.name for one in config.own)
+    own = " ".join(one.source.text + one.name for one in config.service_files)
     scripts = {*_UNITS, "Filesystem", "IPaddr", "IPaddr2", "drbddisk", "LVM", "MailTo"}
     for file in config.haresources:
         for line, words in file.lines:
             for word in (word.partition("::")[0] for word in words[1:]):
-                if (near := nearly(word, scripts)) and word not in own:
+                if (near := intended_name(word, scripts)) and word not in own:
                     yield diagnostic_at(file.at_word(line, word), message=f"there is no {word}, but {near}: it never starts")
     for one in config.cib.primitives if config.cib else ():
         known = _AGENTS if one.provider == "heartbeat" else _KNOWN.get(one.kind, ())
-        near = nearly(one.type.removesuffix(".service"), known)
+        near = intended_name(one.type.removesuffix(".service"), known)
         if near and one.type not in own:
-            yield diagnostic_at(one.place, message=f"{one.id}: there is no {one.type}, but {near}: it never starts")
+            yield diagnostic_at(one.location, message=f"{one.id}: there is no {one.type}, but {near}: it never starts")
 
 
 @cib_rule("no-number", "Pacemaker Explained: scores, times", SHOWN_BY_POWER_LOSS)
@@ -74,7 +74,7 @@ def agents_folders(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     mounts = {folder: one for one in cib.resources if len(folder := mounted_on(one)) > 3}
     for mount, brings in mounts.items():
         place = brings.parameters["pool" if brings.type == "ZFS" else "directory"][1]
-        wrong = [(one.id, value, its) for one in cib.units[brings.unit] if one is not brings
+        wrong = [(one.id, value, its) for one in cib.primitives_in[brings.top_level_id] if one is not brings
                  for value, its in one.parameters.values() if _is_meant_for(value, mount, mounts)]
         places = [its for _, _, its in wrong]
         if wrong and not told & {place, *places}:
@@ -88,7 +88,7 @@ def _is_meant_for(path: str, mount: str, mounts: Collection[str]) -> bool:
     """Whether ``path``, which is on none of the ``mounts``, would be on ``mount`` but for a slip in its name."""
     parent, _, last = mount.rpartition("/")
     name = path.removeprefix(f"{parent}/").partition("/")[0]
-    return (path.startswith(f"{parent}/") and bool(nearly(name, (last,)))
+    return (path.startswith(f"{parent}/") and bool(intended_name(name, (last,)))
             and not any(is_under(path, other) for other in mounts))
 
 
@@ -97,8 +97,8 @@ def folders(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A path that is on the disk which moves, but for one letter."""
     there = {one for one in mounted_folders(config) if one.count("/") > 1}
     # what the agents of a CIB are told has a rule of its own
-    files = [*config.own, *(one for one in config.files if one.kind == "cluster.conf")]
-    for source, number, line in lines(files if there else ()):
+    files = [*config.service_files, *(one for one in config.files if one.kind == "cluster.conf")]
+    for source, number, line in numbered_lines(files if there else ()):
         for path in re.findall(r"(?<![\w/.:-])/[\w./-]*[\w/-]", line.partition("#")[0]):
             for mount in sorted(there):
                 if not mount.startswith("/var") and _is_meant_for(path, mount, there):

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
 from fenceline.config.convert.volumes import volume_of
 from fenceline.config.lint.paths import data, is_under
@@ -28,7 +28,7 @@ def _plain(device: str) -> str:
 def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is mounted as another than it was made."""
     made = {_plain(match[3]): (match[1] or match[2], source.at(number))
-            for source, number, line in lines(config.files) if (match := _MADE.match(line))}
+            for source, number, line in numbered_lines(config.files) if (match := _MADE.match(line))}
     for device, fstype, place in mounts(config):
         kind, there = made.get(_plain(device), ("", ""))
         # ext4 reads its forerunners

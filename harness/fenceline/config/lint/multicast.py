@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.adopt.cibview import number
+from fenceline.config.source.cib_view import natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig, interfaces_of, nodes_of
+from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.convert.blocks import Directive
 
 #: How agents that speak to a cloud are called: awsvip, fence_gce.
@@ -50,7 +50,7 @@ def in_a_cloud(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = config.corosync.last("totem", "transport") if config.corosync else None
     if told is not None and told.value.lower() == "udp" and any(
             _CLOUDS.match(one.type) for one in config.cib.primitives):
-        yield diagnostic_at(told.place, message="transport udp is multicast, which no cloud's network carries: the nodes do not hear "
+        yield diagnostic_at(told.location, message="transport udp is multicast, which no cloud's network carries: the nodes do not hear "
                                   "each other; udpu and knet need none")
 
 
@@ -62,7 +62,7 @@ def as_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     for one, other in combinations(links, 2):
         nets = [_value(link, "bindnetaddr") for link in (one, other)]
-        groups = [(_value(link, "mcastaddr"), number(_value(link, "mcastport") or "5405")) for link in (one, other)]
+        groups = [(_value(link, "mcastaddr"), natural_number(_value(link, "mcastport") or "5405")) for link in (one, other)]
         places = corosync.at(other), corosync.at(one)
         if nets[0] and nets[0] == nets[1]:
             yield diagnostic_at(*places, message=f"both rings are in the network {nets[0]}: one switch, or one card, takes both")
@@ -71,7 +71,7 @@ def as_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                                    "each takes the one below it, too: what is said on one is heard on the other")
     rings = corosync.last("totem", "rrp_mode")
     if len(links) > 1 and (rings is None or rings.value not in ("active", "passive")):
-        yield diagnostic_at(*([rings.place] if rings else []), corosync.at(links[1]),
+        yield diagnostic_at(*([rings.location] if rings else []), corosync.at(links[1]),
                  message=f"{len(links)} rings, and no rrp_mode (active or passive): Corosync does not start")
 
 
@@ -82,5 +82,5 @@ def of_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if corosync and _links(config) and not nodes_of(corosync) and not corosync.last("quorum", "expected_votes"):
         told = corosync.last("quorum", "provider")
         if told is not None and told.value == "corosync_votequorum":
-            yield diagnostic_at(told.place, message="there is no nodelist, and no expected_votes: Corosync does not know how many "
+            yield diagnostic_at(told.location, message="there is no nodelist, and no expected_votes: Corosync does not know how many "
                                       "votes there are, and does not start")

@@ -6,10 +6,10 @@ import contextlib
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.alike import nearly
+from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import File, SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.convert.blocks import Directive, parse_blocks
 from fenceline.config.lint.storage import mounts
 from fenceline.core.errors import FencelineError
@@ -18,15 +18,15 @@ _STORAGE = "the storage is cut off from the active node"
 _BEGINS = re.compile(r"^\s*(defaults|devices|multipaths|blacklist)\s*\{", re.MULTILINE)
 
 
-def _files(config: SourceConfig) -> Iterator[File]:
+def _files(config: SourceConfig) -> Iterator[BlockFile]:
     """Those that can be read."""
-    for one in config.own:
+    for one in config.service_files:
         if _BEGINS.search(one.source.text):
             with contextlib.suppress(FencelineError):
-                yield File(one.source, parse_blocks(one.source, "#!", by_line=True), one.node)
+                yield BlockFile(one.source, parse_blocks(one.source, "#!", by_line=True), one.node)
 
 
-def _disks(file: File) -> Iterator[Directive]:
+def _disks(file: BlockFile) -> Iterator[Directive]:
     """What it says of each disk."""
     return (one for block in file.root.all("multipaths") for one in block.all("multipath") if one.body is not None)
 
@@ -34,7 +34,7 @@ def _disks(file: File) -> Iterator[Directive]:
 @rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _STORAGE)
 def queueing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Writes wait for a disk that is gone, and so does the failover."""
-    for source, number, line in lines(one for one in config.own if _BEGINS.search(one.source.text)):
+    for source, number, line in numbered_lines(one for one in config.service_files if _BEGINS.search(one.source.text)):
         if re.match(r"\s*(no_path_retry\s+\"?queue|features\s+\"1 queue_if_no_path)", line):
             yield diagnostic_at(source.at(number), is_note=True,
                      message=f"{' '.join(line.split())}: when all paths are lost, writes wait for ever: no monitor "
@@ -85,12 +85,12 @@ def alias(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if match is None or {match[1], re.sub(r"\d+$", "", match[1])} & names.keys():
                 continue
             is_usual = re.fullmatch(r"mpath[a-z]+\d*", match[1])
-            near = nearly(match[1], unused) or (unused[0] if len(unused) == 1 and "-" not in match[1] else "")
+            near = intended_name(match[1], unused) or (unused[0] if len(unused) == 1 and "-" not in match[1] else "")
             if near and not is_usual:
                 yield diagnostic_at(place, names[near], message=f"{one.id}: {word} is {value}, and multipath.conf calls the disk "
                                                   f"{near}: it is not there")
             elif is_usual and friendly and friendly[-1].value in ("no", "0"):
-                yield diagnostic_at(place, friendly[-1].place, message=f"{one.id}: {word} is {value}, and user_friendly_names is "
+                yield diagnostic_at(place, friendly[-1].location, message=f"{one.id}: {word} is {value}, and user_friendly_names is "
                                                          "off: multipath calls no disk so")
 
 

@@ -6,9 +6,9 @@ import re
 from collections.abc import Callable, Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import read_ini
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import read_ini
 from fenceline.config.convert.cibvalues import FALSE, seconds
 from fenceline.config.lint.addresses import floating_anywhere
 
@@ -22,7 +22,7 @@ def _has(*types: str) -> Callable[[SourceConfig], bool]:
 
 def _shares_gfs(config: SourceConfig) -> bool:
     """Whether several nodes have a GFS2 at once; one at a time needs no locks."""
-    return config.cib is not None and any(one.type == "Filesystem" and one.cloned is not None
+    return config.cib is not None and any(one.type == "Filesystem" and one.clone is not None
                                             and one.value("fstype") == "gfs2" for one in config.cib.resources)
 
 
@@ -36,13 +36,13 @@ def _stays_read_only(config: SourceConfig) -> bool:
     scripts = {name.rpartition("/")[2] for text in texts
                for name in re.findall(r"^\s*notify\w*\s+[\"']?([^\s\"']+)", text, re.MULTILINE)}
     if (not all(re.search(rf"^\s*{_READ_ONLY}", text, re.MULTILINE) for text in servers)
-            or scripts - {one.base for one in config.files}
+            or scripts - {one.basename for one in config.files}
             or any(re.search(r"read_only\s*=\s*(0|off|false)", text, re.IGNORECASE) for text in texts)):
         return False
     if config.cib is None:  # who numbers its records in steps takes writes, as the other one does
         return len(servers) > 1 and all(re.search(r"auto.increment.increment", text) for text in servers)
     return not any(config.cib.is_promotable(one) for one in config.cib.clones) and any(
-        one.type == "Filesystem" and one.cloned is None for one in config.cib.resources)
+        one.type == "Filesystem" and one.clone is None for one in config.cib.resources)
 
 
 def _is_fenced(config: SourceConfig) -> bool:
@@ -89,7 +89,7 @@ _LINES = (
 @rule("node-file-wrong", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", SHOWN_BY_POWER_LOSS)
 def wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting of the nodes by which fencing, or the storage, does not do what the cluster waits for."""
-    for source, number, line in lines(config.files):
+    for source, number, line in numbered_lines(config.files):
         for pattern, is_so, why in _LINES:
             if re.match(rf"\s*{pattern}", line) and is_so(config):
                 yield diagnostic_at(source.at(number), message=f"{' '.join(line.partition('#')[0].split())}: {why}")
@@ -99,8 +99,8 @@ def wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def nfs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server that lets nobody write for longer than the service may be away, or that clients don't reach."""
     moved = floating_anywhere(config)
-    for file in config.own:
-        told = read_ini(file).told
+    for file in config.service_files:
+        told = read_ini(file).options
         value, place = told.get(("nfsd", "grace-time"), ("", ""))
         if (seconds(value) or 0.0) > _GRACE:
             yield diagnostic_at(place, message=f"grace-time is {value} s: for as long after a failover no client may open or lock a "
@@ -108,7 +108,7 @@ def nfs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         off = {word.removeprefix("vers"): its for (section, word), (value, its) in told.items()
                if section == "nfsd" and re.match(r"vers[\d.]+$", word)
                and value.lower() in FALSE}
-        for source, number, line in lines(config.files if off else ()):
+        for source, number, line in numbered_lines(config.files if off else ()):
             match = re.search(r"(?:^[^#]*\snfs4?\s.*|type=[\"']?nfs4?\b.*|-t nfs4?\b.*)\b(?:nfs)?vers=([\d.]+)", line)
             is_ours = match and any(re.search(rf"(?<![\d.]){re.escape(one)}:", line) for one in moved)
             version = next((its for its in (match[1], match[1].partition(".")[0]) if its in off), "") if is_ours else ""

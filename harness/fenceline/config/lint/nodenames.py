@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import own_addresses
 
 _HEARTBEAT = "the nodes start"
@@ -28,7 +28,7 @@ _OWN = (
 def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that are one for their storage: the second was copied from the first."""
     seen: dict[tuple[int, str], str] = {}
-    for source, number, line in lines(config.own):
+    for source, number, line in numbered_lines(config.service_files):
         for index, (pattern, why) in enumerate(_OWN):
             match = pattern.match(line)
             first = seen.setdefault((index, match[1]), source.at(number)) if match else ""
@@ -43,10 +43,10 @@ def misled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     asked = {name for name in own_addresses(config) if re.search("[A-Za-z]", name) and ":" not in name}
     if config.cluster_conf is not None:
         asked |= set(config.members)
-    for file in config.own:
+    for file in config.service_files:
         known: dict[str, str] = {}
         there: dict[str, tuple[str, str]] = {}
-        for source, number, line in lines([file]):
+        for source, number, line in numbered_lines([file]):
             address, *names = line.partition("#")[0].split() or [""]
             mine = [name for name in names if name in asked and name not in known]
             if not mine or not re.fullmatch(r"[\d.]+|[\da-fA-F:]*:[\da-fA-F:]*", address):

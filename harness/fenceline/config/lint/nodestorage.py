@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig, nodes_of
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.convert.cibvalues import is_true
 
 
@@ -23,7 +23,7 @@ def lvm(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                "nodes may have one at once")] if "system_id" in modes else []
     wrong += [(r'(global_)?filter\s*=\s*\[\s*"r(.)\.\*\2"\s*,?\s*\]', mode, "LVM looks at no disk at all, and "
                "finds the group nowhere") for mode in sorted(modes - {""})[:1]]
-    for source, number, line in lines(config.own):
+    for source, number, line in numbered_lines(config.service_files):
         for pattern, mode, why in wrong:
             if re.match(rf"\s*(?:global/)?{pattern}", line):
                 yield diagnostic_at(source.at(number), message=f"{line.strip()}, and vg_access_mode is {mode}: {why}")
@@ -37,18 +37,18 @@ def activated(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     groups = {one.value("vgname") or one.value("volgrpname") for one in managed} - {""}
     # rgmanager does it by tags, unless clvmd locks
     by_tags = config.cluster_conf is not None and not any(
-        re.match(r"\s*(?:global/)?locking_type\s*=\s*3", line) for _, _, line in lines(config.own))
+        re.match(r"\s*(?:global/)?locking_type\s*=\s*3", line) for _, _, line in numbered_lines(config.service_files))
     # by its tag a node knows which groups are its own, if it is to take no others
     tagged = {one.value("vgname") or one.value("volgrpname") for one in managed
               if one.value("vg_access_mode") == "tagging" or is_true(one.parameters, "exclusive", False)
               or by_tags} - {""}
-    for file in config.own if tagged else ():
+    for file in config.service_files if tagged else ():
         begun = re.search(r"^\s*activation\s*\{", file.source.text, re.MULTILINE)
         if begun and not re.search(r"^\s*volume_list\s*=", file.source.text, re.MULTILINE):
             yield diagnostic_at(file.source.at(file.source.line_of(begun.end() - 1)),
                      message=f"no volume_list: every node that boots activates {' '.join(sorted(tagged))}, whatever its "
                           "tag is: two nodes have it at once")
-    for source, number, line in lines(config.own if groups else ()):
+    for source, number, line in numbered_lines(config.service_files if groups else ()):
         match = re.match(r"\s*(?:activation/)?(auto_activation_volume_list|volume_list)\s*=\s*\[([^]]*)\]", line)
         named = set(re.findall(r'"([^"/]+)', match[2])) if match else set()
         if match and match[1].startswith("auto") and groups & named:
@@ -70,7 +70,7 @@ def alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     source, root = config.cluster_conf or (None, None)
     shared = next((one for one in root.walk() if one.tag == "clusterfs" and re.match(
         r"/dev/(?!mapper/mpath|sd|disk|emcpower)[\w-]+/", one.get("device"))), None) if root else None
-    for its, number, line in lines(config.own if shared is not None else ()):
+    for its, number, line in numbered_lines(config.service_files if shared is not None else ()):
         if re.match(r"\s*(?:global/)?locking_type\s*=\s*1\b", line):
             yield diagnostic_at(its.at(number), message=f"locking_type is 1, and all nodes have {shared.get('device')}: LVM does not "
                                           "ask clvmd (3): two nodes change the volume group at once")
@@ -81,7 +81,7 @@ def array(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An array of the cluster's that every node assembles when it boots."""
     mine = {one.value("md_dev") or one.value("raiddev"): one for one in (config.cib.resources if config.cib else ())
             if one.type in ("mdraid", "Raid1")}
-    for source, number, line in lines(one for one in config.own if (one.on_node or one.name).endswith("mdadm.conf")):
+    for source, number, line in numbered_lines(one for one in config.service_files if (one.path_on_node or one.name).endswith("mdadm.conf")):
         match = re.match(r"\s*ARRAY\s+(/dev/\S+)", line)
         if match and match[1] in mine:
             yield diagnostic_at(source.at(number), message=f"{match[1]} is assembled by every node that boots, and is the cluster's "
@@ -93,14 +93,14 @@ def array(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def gfs2(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system of another cluster, or with fewer journals than there are nodes."""
     told = config.corosync.last("totem", "cluster_name") if config.corosync else None
-    for source, number, line in lines(config.files):
+    for source, number, line in numbered_lines(config.files):
         command = re.search(r"\b(?:mkfs\.|mkfs\s+-t\s+)(?:gfs2|ocfs2)\b(.*)", line.partition("#")[0])
         table = re.search(r"-t\s*[\"']?([\w.-]+):|--cluster-name[=\s]([\w.-]+)",
                           command[1]) if command else None
         journals = re.search(r"(?:-j|-N|--node-slots[=\s])\s*(\d+)", command[1]) if command else None
         is_gfs = command is not None and "gfs2" in command[0]
         if table and told and told.value not in table.groups():
-            yield diagnostic_at(source.at(number), told.place,
+            yield diagnostic_at(source.at(number), told.location,
                      message=f"the file system is made for the cluster {table[1] or table[2]}, and this one is "
                           f"{told.value}: it can't be mounted")
         nodes = len(nodes_of(config.corosync)) if config.corosync else len(config.members)

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator, Mapping
 from itertools import combinations
 
-from fenceline.config.adopt.cibview import short_name
-from fenceline.config.adopt.original import SourceConfig, nodes_of
+from fenceline.config.source.cib_view import short_name
+from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 
 def last_number(text: str) -> int | None:

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_COLD_START, SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import Settings
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import LineFile
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.convert.fencedevices import TOYS
 from fenceline.config.convert.heartbeat import TIMES
@@ -21,7 +21,7 @@ _EACH_ITS_OWN = ("ucast", "bcast", "mcast", "serial", "stonith", "stonith_host")
 _FOR_EVER = 600.0  # s: who says so means milliseconds
 
 
-def _time(settings: Settings, word: str) -> tuple[float, str] | None:
+def _time(settings: LineFile, word: str) -> tuple[float, str] | None:
     """(s, place) of a time of ha.cf."""
     told = settings.all(word)
     value = seconds(told[-1][1][0]) if told and told[-1][1] else None
@@ -58,7 +58,7 @@ def _meant(words: tuple[str, ...]) -> tuple[str, ...]:
                  for index, word in enumerate(words))
 
 
-def _difference(first: Settings, other: Settings) -> tuple[str, str]:
+def _difference(first: LineFile, other: LineFile) -> tuple[str, str]:
     """Where the two differ: the physical lines that the other has not, and is not to have otherwise."""
     mine, theirs = ([(number, text.split()) for number, line in enumerate(one.source.text.splitlines(), 1)
                      if (text := line.partition("#")[0].strip()) and text.split()[0] not in _EACH_ITS_OWN]

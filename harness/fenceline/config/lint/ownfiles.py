@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.typos import intended_name
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import read_ini
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import read_ini
 from fenceline.config.convert.source import Source
 from fenceline.config.lint.addresses import own_addresses
 
@@ -48,13 +48,13 @@ def _plain(value: str) -> str:
 @cib_rule("agent-and-file-differ", "the agent's metadata; the daemon's own file", SHOWN_BY_KILL)
 def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that looks for the daemon elsewhere than its own file puts it."""
-    files = [read_ini(one) for one in config.own if not _OTHERS.search(one.base)]
+    files = [read_ini(one) for one in config.service_files if not _OTHERS.search(one.basename)]
     for agents, parameter, usual, sections, word, why in _SAME:
         mine = [one for one in config.cib.resources if one.type in agents and one.kind == "ocf"]
-        told = [found for one in files for (section, name), found in one.told.items()
+        told = [found for one in files for (section, name), found in one.options.items()
                 if name.replace("_", "-") == word and sections.fullmatch(section)]
         for one in mine if len(mine) <= len(told) else ():
-            value, place = one.parameters.get(parameter, (usual, one.place))
+            value, place = one.parameters.get(parameter, (usual, one.location))
             if value and _plain(value) not in {_plain(its) for text, _ in told for its in re.split(r",\s*", text)}:
                 yield diagnostic_at(place, told[-1][1], message=f"{one.id}: {parameter} is {value}, and the daemon's own file has "
                                                   f"{word} {told[-1][0]}: {why}")
@@ -66,14 +66,14 @@ def other_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = [(one, word) for one in config.cib.resources for word in _FILES
             if one.kind == "ocf" and one.type != "VirtualDomain" and one.value(word).startswith("/")]
     named = {one.value(word) for one, word in told}
-    there = {path: file for file in config.own if (path := file.on_node) and path not in named}
+    there = {path: file for file in config.service_files if (path := file.path_on_node) and path not in named}
     for one, word in told:
         path = PurePosixPath(one.value(word))
-        if any(file.on_node == str(path) for file in config.own):
+        if any(file.path_on_node == str(path) for file in config.service_files):
             continue
         same = [other for other in there if PurePosixPath(other).name == path.name] or [
             other for other in there if PurePosixPath(other).parent == path.parent
-            and nearly(path.name, [PurePosixPath(other).name])]
+            and intended_name(path.name, [PurePosixPath(other).name])]
         # of two ways to call Apache's folder a system has one
         same = same or [other for other in there if one.type == "apache" and {path.parts[2:3], PurePosixPath(
             other).parts[2:3]} == {("apache2",), ("httpd",)}][:1]
@@ -117,8 +117,8 @@ def _shut(source: Source, begun: int, lines: list[str]) -> str:
 def apache(config: SourceConfig) -> Web:
     """What Apache's files say, as far as they were handed over."""
     web = Web({}, [], [], any(re.search(r"^\s*Listen\s", one.source.text, re.M) and {
-        one.base, PurePosixPath(one.on_node or "").name} & set(_MAIN) for one in config.own))
-    for one in config.own:
+        one.basename, PurePosixPath(one.path_on_node or "").name} & set(_MAIN) for one in config.service_files))
+    for one in config.service_files:
         host, page, begun = 0, "", 0
         lines = [line.partition("#")[0] for line in one.source.text.splitlines()]
         for number, line in enumerate(lines, 1):
@@ -141,8 +141,8 @@ def apache(config: SourceConfig) -> Web:
 
 def nginx(config: SourceConfig) -> Web:
     """What nginx's files say."""
-    web = Web({}, [], [], any(re.search(r"^\s*http\s*\{", one.source.text, re.M) for one in config.own))
-    for one in config.own:
+    web = Web({}, [], [], any(re.search(r"^\s*http\s*\{", one.source.text, re.M) for one in config.service_files))
+    for one in config.service_files:
         text = one.source.text
         if not re.search(r"^\s*server\s*\{", text, re.MULTILINE):
             continue
@@ -157,14 +157,14 @@ def nginx(config: SourceConfig) -> Web:
 
 def tomcat(config: SourceConfig) -> Web:
     """What the server.xml of Tomcat says."""
-    found = [(int(match[1]), one.source.at(one.source.line_of(match.start()))) for one in config.own
+    found = [(int(match[1]), one.source.at(one.source.line_of(match.start()))) for one in config.service_files
              for match in re.finditer(r"<Connector\s[^>]*\bport=\"(\d+)\"", one.source.text)]
     return Web(dict(found), [], [], bool(found))
 
 
 def squid(config: SourceConfig) -> Web:
     """What squid.conf says."""
-    found = [(int(match[1]), source.at(number)) for source, number, line in lines(config.own)
+    found = [(int(match[1]), source.at(number)) for source, number, line in numbered_lines(config.service_files)
              if (match := re.match(r"\s*https?_port\s+(?:\S+:)?(\d{1,5})\b", line))]
     return Web(dict(found), [], [], bool(found))
 
@@ -195,7 +195,7 @@ def page(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(one.parameters[word][1], *web.ports.values(),
                      message=f"{one.id}: {word} is {one.value(word)}, and the server listens on {listens}: {_ASKS}")
         for word, host, port, path in _asked(one):
-            place = one.parameters.get(word, ("", one.place))[1]
+            place = one.parameters.get(word, ("", one.location))[1]
             if host.lower() in config.known_nodes | own_addresses(config):
                 yield diagnostic_at(place, message=f"{one.id}: {word} asks {host}, wherever it runs: on the other node it is taken "
                                      "for dead")

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import is_true, points
 from fenceline.config.lint.addresses import beside, network, own_addresses
 
@@ -19,7 +19,7 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in hana:
         first = next(other for other in hana if other.value("SID") == one.value("SID"))
         if one.value("InstanceNumber") != first.value("InstanceNumber") and "InstanceNumber" in one.parameters:
-            yield diagnostic_at(one.parameters["InstanceNumber"][1], first.parameters.get("InstanceNumber", ("", first.place))[1],
+            yield diagnostic_at(one.parameters["InstanceNumber"][1], first.parameters.get("InstanceNumber", ("", first.location))[1],
                      message=f"{one.id} is of the instance {one.value('InstanceNumber')}, and {first.id} of "
                           f"{first.value('InstanceNumber')}: one of them looks at an instance that is not there")
     systems = {one.value("SID") for one in hana if one.type.startswith("SAPHanaTopology")}
@@ -28,10 +28,10 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(one.parameters["SID"][1], message=f"{one.id} is of the system {one.value('SID')}, and "
                                                     f"SAPHanaTopology of {', '.join(sorted(systems))}: it learns "
                                                     "nothing of its own, and is never promoted")
-    units = {one.unit for one in hana}
-    looks = {one.unit for one in hana if one.type.startswith("SAPHanaTopology")}
+    units = {one.top_level_id for one in hana}
+    looks = {one.top_level_id for one in hana if one.type.startswith("SAPHanaTopology")}
     for told in config.cib.constraints("rsc_order"):
-        if any(then in looks and first in units - looks for then, first in config.cib.ties(told)):
+        if any(then in looks and first in units - looks for then, first in config.cib.dependencies(told)):
             yield diagnostic_at(config.cib.at(told), message=f"{told.get('id')}: SAPHanaTopology starts after the database, which "
                                                  "goes by what it finds out: the order is the wrong way round")
     targets = {one.value("iqn"): one for one in config.cib.resources if one.type == "iSCSITarget"}
@@ -43,15 +43,15 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                           "profile")
         # /usr/sap/QAS/ASCS00 of the instance QAS_ASCS00_host
         folder = f"/usr/sap/{'/'.join(name.split('_')[:2])}"
-        mine = [part for part in config.cib.units.get(one.unit, ()) if part is not one and re.fullmatch(
+        mine = [part for part in config.cib.primitives_in.get(one.top_level_id, ()) if part is not one and re.fullmatch(
             r"/usr/sap/\w{3}/\w+", part.value("directory").rstrip("/"))]
         if one.type == "SAPInstance" and mine and name.count("_") > 1 and folder not in {
                 part.value("directory").rstrip("/") for part in mine}:
-            yield diagnostic_at(mine[0].parameters["directory"][1], one.place,
+            yield diagnostic_at(mine[0].parameters["directory"][1], one.location,
                      message=f"{one.id} is the instance {name}, whose folder is {folder}, and {mine[0].id} is mounted on "
                           f"{mine[0].value('directory')}: it does not start")
-        disk = re.search(r"-iscsi-(.+)-lun-\d", " ".join(part.value("device") for part in config.cib.units.get(
-            one.unit, ()))) if one.type == "iscsi" else None
+        disk = re.search(r"-iscsi-(.+)-lun-\d", " ".join(part.value("device") for part in config.cib.primitives_in.get(
+            one.top_level_id, ()))) if one.type == "iscsi" else None
         if disk and one.value("target") and one.value("target") != disk[1]:
             yield diagnostic_at(one.parameters["target"][1], message=f"{one.id} logs in at {one.value('target')}, and the disk that "
                                                        f"is mounted is of {disk[1]}: it is not there")
@@ -61,7 +61,7 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(one.parameters["implementation"][1], targets[name].parameters["implementation"][1],
                      message=f"{one.id} is of {one.value('implementation')}, and its target of {its}: it does not start")
         if one.type == "iSCSILogicalUnit" and targets and name not in targets:
-            yield diagnostic_at(one.parameters.get("target_iqn", ("", one.place))[1],
+            yield diagnostic_at(one.parameters.get("target_iqn", ("", one.location))[1],
                      message=f"{one.id}: there is no target {name} (but {', '.join(targets)}): it does not start")
 
 
@@ -72,19 +72,19 @@ def blocked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for index, one in enumerate(doors):
         if one.value("action") != "block":
             continue
-        opens = [other for other in doors if other.value("action") == "unblock" and other.unit == one.unit]
+        opens = [other for other in doors if other.value("action") == "unblock" and other.top_level_id == one.top_level_id]
         words = "ip", "portno", "protocol"
         same = [other for other in opens if all(other.value(word) == one.value(word) for word in words)]
-        if one.above and not any(other in doors[index:] for other in same if _is_after(config, one, other)):
+        if one.parents and not any(other in doors[index:] for other in same if _is_after(config, one, other)):
             why = "is opened before it is shut" if same else "is opened by nobody" if not opens else \
                 f"is not what {opens[0].id} opens"
-            yield diagnostic_at(one.place, *(other.place for other in same or opens),
+            yield diagnostic_at(one.location, *(other.location for other in same or opens),
                      message=f"{one.id}: {one.value('protocol')} {one.value('portno')} at {one.value('ip')} {why}: "
                           "clients stay shut out")
 
 
 def _is_after(config: SourceConfig, one: Primitive, other: Primitive) -> bool:
-    names = [part.id for part in config.cib.units[one.unit]]
+    names = [part.id for part in config.cib.primitives_in[one.top_level_id]]
     return names.index(other.id) > names.index(one.id)
 
 
@@ -94,9 +94,9 @@ def probe(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib = config.cib
     for one in cib.resources:
         near = beside(cib, one)
-        if one.type in ("azure-lb", "gcp-ilb") and not any(other.unit in near for other in cib.resources
+        if one.type in ("azure-lb", "gcp-ilb") and not any(other.top_level_id in near for other in cib.resources
                                                            if other is not one):
-            yield diagnostic_at(one.place, message=f"{one.id} is bound to nothing: the load balancer sends clients to the node where "
+            yield diagnostic_at(one.location, message=f"{one.id} is bound to nothing: the load balancer sends clients to the node where "
                                      "it runs, wherever the service is")
 
 
@@ -105,12 +105,12 @@ def not_led(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address in a cloud to which its network leads nobody."""
     cib = config.cib
     probed = {unit for one in cib.resources if one.type == "azure-lb" for unit in beside(cib, one)}
-    if not any(one.type == "IPaddr2" and one.unit in probed for one in cib.resources):
+    if not any(one.type == "IPaddr2" and one.top_level_id in probed for one in cib.resources):
         probed = set()  # what is where none is has a rule of its own
     own = {network(one) for one in own_addresses(config)} - {""}
     for one in cib.resources:
-        if one.type == "IPaddr2" and probed and one.cloned is None and not beside(cib, one) & probed:
-            yield diagnostic_at(one.place, message=f"no azure-lb is where {one.id} is, as beside the other address: the load "
+        if one.type == "IPaddr2" and probed and one.clone is None and not beside(cib, one) & probed:
+            yield diagnostic_at(one.location, message=f"no azure-lb is where {one.id} is, as beside the other address: the load "
                                      "balancer does not know which node has it")
         elif one.type == "aws-vpc-move-ip" and network(one.value("ip")) in own:
             yield diagnostic_at(one.parameters["ip"][1], message=f"{one.id}: {one.value('ip')} is in the network of a node: no route "
@@ -137,14 +137,14 @@ def replication(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The copy of the locks dies with the original."""
     cib = config.cib
     instances = [one for one in cib.resources if one.type == "SAPInstance"]
-    copies = {one.unit for one in instances if is_true(one.parameters, "IS_ERS", False)}
-    others = {one.unit for one in instances} - copies
+    copies = {one.top_level_id for one in instances if is_true(one.parameters, "IS_ERS", False)}
+    others = {one.top_level_id for one in instances} - copies
     for one in instances:
         if re.search(r"_ERS\d\d_", one.value("InstanceName")) and not is_true(one.parameters, "IS_ERS", False):
-            yield diagnostic_at(one.place, message=f"{one.id} is an enqueue replication, and IS_ERS is not set: the agent does not "
+            yield diagnostic_at(one.location, message=f"{one.id} is an enqueue replication, and IS_ERS is not set: the agent does not "
                                      "let the central services take the locks over from it")
     for told in cib.constraints("rsc_colocation"):
         if points(told.get("score", "INFINITY")) > 0 and any(
-                {mine, its} & copies and {mine, its} & others for mine, its in cib.ties(told)):
+                {mine, its} & copies and {mine, its} & others for mine, its in cib.dependencies(told)):
             yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: the enqueue replication is where its original is: when "
                                         "that node is lost, all locks are")

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.advice import STORAGE
-from fenceline.config.adopt.cibview import Cib, Primitive
+from fenceline.config.source.agent_catalog import STORAGE_AGENTS
+from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.volumes import volume_of
 from fenceline.config.lint.addresses import DATABASES, beside, floating, listens_on
@@ -44,7 +44,7 @@ def is_under(path: str, folder: str) -> bool:
 def _mounts(cib: Cib, one: Primitive) -> list[str]:
     """Where the file systems that are always beside ``one`` are mounted; none where nobody knows them all."""
     near = beside(cib, one)
-    parts = [other for other in cib.resources if other.unit in near and other is not one]
+    parts = [other for other in cib.resources if other.top_level_id in near and other is not one]
     if any(other.type in ("symlink", "ocf_heartbeat_symlink", "ZFS") for other in parts):
         return []
     found = [folder for other in parts if other.type == "Filesystem" and len(folder := other.value("directory")) > 1]
@@ -53,7 +53,7 @@ def _mounts(cib: Cib, one: Primitive) -> list[str]:
 
 def data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
     """(resource, the word that says it, folder, place) of all that is said of where data is."""
-    resources = [one for one in config.cib.resources if one.cloned is None]
+    resources = [one for one in config.cib.resources if one.clone is None]
     for one in resources:
         word = _FOLDERS.get(one.type, "datadir")  # as others' own agents mostly call it
         if one.value(word).startswith("/"):
@@ -62,7 +62,7 @@ def data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
                              one.value("run_opts"))
         if volumes and not any(is_under(volume, mount) for volume in volumes for mount in _mounts(config.cib, one)):
             yield one, "run_opts", volumes[0], one.parameters["run_opts"][1]
-    for source, number, line in lines(config.own):
+    for source, number, line in numbered_lines(config.service_files):
         match = next(((word, found[1], kind) for word, kind in _WORDS.items() if (found := re.match(
             rf"\s*(?:<Host\b.*\s)?{word.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)", line, re.I))),
                      None)
@@ -81,7 +81,7 @@ def not_on_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             disk = _disk_apart(config.cib, one, folder)
             # what an agent itself is told has a rule of its own
             if disk is not None and place not in {its for _, its in one.parameters.values()}:
-                yield diagnostic_at(*(config.cib.at(outer) for outer in one.above[:1]), one.place, place, disk.place,
+                yield diagnostic_at(*(config.cib.at(outer) for outer in one.parents[:1]), one.location, place, disk.location,
                          message=f"{one.id}: {word}={folder} is on {disk.id}, and nothing binds the two: on another node "
                               "there is nothing")
             continue
@@ -98,9 +98,9 @@ def not_on_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 def _disk_apart(cib: Cib, one: Primitive, folder: str) -> Primitive | None:
     """The file system that has ``folder``, where no colocation binds ``one`` to it."""
-    disks = [other for other in cib.resources if other.cloned is None and len(mounted_on(other)) > 2
+    disks = [other for other in cib.resources if other.clone is None and len(mounted_on(other)) > 2
              and is_under(folder, mounted_on(other))]
-    is_bound = any(reaches(cib, "rsc_colocation", one.unit, disk.unit) for disk in disks)
+    is_bound = any(reaches(cib, "rsc_colocation", one.top_level_id, disk.top_level_id) for disk in disks)
     return disks[0] if disks and not is_bound else None
 
 
@@ -108,7 +108,7 @@ def _unit_data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]
     """As ``data``: the folders that the file of a unit names."""
     for one in config.cib.resources:
         name = f"{one.type.removesuffix('.service')}.service"
-        for source, number, line in lines(file for file in config.own if file.base == name):
+        for source, number, line in numbered_lines(file for file in config.service_files if file.basename == name):
             match = re.match(r"(WorkingDirectory|ExecStart|EnvironmentFile|RequiresMountsFor)=[-@+!]*(/\S+)", line)
             if match:
                 yield one, match[1], match[2], source.at(number)
@@ -120,13 +120,13 @@ def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib, told = config.cib, set()
     known = {(one.id, other.id) for one, other in needs(cib)}  # by its own parameters: that order is told
     for one, word, folder, place in (*data(config), *_unit_data(config)):
-        members = cib.units.get(one.unit, [])
+        members = cib.primitives_in.get(one.top_level_id, [])
         later = [other for other in members[members.index(one):] if other.type == "Filesystem"
                  and len(other.value("directory")) > 1 and is_under(folder, other.value("directory"))]
         if later and place not in {its for _, its in one.parameters.values()} and one.id not in told \
                 and (one.id, later[0].id) not in known:
             told.add(one.id)
-            yield diagnostic_at(*(cib.at(outer) for outer in one.above[:1]), one.place, place,
+            yield diagnostic_at(*(cib.at(outer) for outer in one.parents[:1]), one.location, place,
                      message=f"{one.id} starts before {later[0].id} is mounted, where {word} is ({folder})")
 
 
@@ -136,13 +136,13 @@ def pages(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in config.cib.resources:
         mounts = _mounts(config.cib, one) if _WEB.fullmatch(one.type.removesuffix(".service")) else []
         near = beside(config.cib, one)
-        if not mounts or any(other.type not in (*STORAGE, *NO_SERVICE) for other in config.cib.resources
-                             if other.unit in near and other is not one):
+        if not mounts or any(other.type not in (*STORAGE_AGENTS, *NO_SERVICE) for other in config.cib.resources
+                             if other.top_level_id in near and other is not one):
             continue  # others may need the disk
         told = [(file.source.at(file.source.line_of(match.start(1))), match[1])
-                for file in config.own for match in _ROOT.finditer(file.source.text)]
+                for file in config.service_files for match in _ROOT.finditer(file.source.text)]
         # who may see a folder, and where its log is, is not what is served
-        used = "\n".join(line for _, _, line in lines(config.own) if not _ABOUT.match(line))
+        used = "\n".join(line for _, _, line in numbered_lines(config.service_files) if not _ABOUT.match(line))
         if told and not any(re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", used) for mount in mounts):
             yield diagnostic_at(*(place for place, _ in told),
                      message=f"{one.id} serves {' and '.join(dict.fromkeys(path for _, path in told))}, and its disk is "
@@ -156,23 +156,23 @@ def at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     mounts = [one for one in cib.resources if one.type == "Filesystem" and len(one.value("directory")) > 1]
     told_of = {place.rpartition(":")[0] for rule in (pages, not_on_disk) for one in rule(config, _budget)
                for place in one.locations}
-    for file in (one for one in config.own if len(there) > 1 and one.name not in told_of):
+    for file in (one for one in config.service_files if len(there) > 1 and one.name not in told_of):
         text = file.source.text
         used = [one for one in mounts if re.search(
             rf"(?<![\w.-]){re.escape(one.value('directory').rstrip('/'))}(?![\w.-])", text)]
         near = {unit for one in used for unit in beside(cib, one)}
-        for source, number, line in lines([file] if near else []):
+        for source, number, line in numbered_lines([file] if near else []):
             said = listens_on(line.partition("#")[0])
             told = [address for address in there if address in said]
-            if told and not any(one.unit in near for address in told for one in there[address]):
+            if told and not any(one.top_level_id in near for address in told for one in there[address]):
                 yield diagnostic_at(source.at(number), message=f"it listens on {told[0]}, which moves with another service than its "
                                                  "disk: when the two are on different nodes nobody reaches it")
 
 
 def may_meet(cib: Cib, one: Primitive, other: Primitive) -> bool:
     """Whether the two may be on one node."""
-    return not any({one.unit, other.unit} == set(pair) for told in cib.constraints("rsc_colocation")
-                   if points(told.get("score", "INFINITY")) <= -INFINITY for pair in cib.ties(told))
+    return not any({one.top_level_id, other.top_level_id} == set(pair) for told in cib.constraints("rsc_colocation")
+                   if points(told.get("score", "INFINITY")) <= -INFINITY for pair in cib.dependencies(told))
 
 
 @cib_rule("lock-not-shared", "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
@@ -180,7 +180,7 @@ def may_meet(cib: Cib, one: Primitive, other: Primitive) -> bool:
 def not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lock by which the nodes agree, on each node's own disk."""
     shared = [one.value("directory") for one in config.cib.resources
-              if one.type == "Filesystem" and one.cloned is not None and one.value("directory")]
+              if one.type == "Filesystem" and one.clone is not None and one.value("directory")]
     for one in config.cib.resources:
         lock = one.value("ctdb_recovery_lock")
         if one.type == "CTDB" and lock.startswith("/") and shared and not any(is_under(lock, to) for to in shared):
@@ -226,9 +226,9 @@ def not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if not group or one.type not in ("Filesystem", "iSCSILogicalUnit"):
             continue
         mine = [part for part in groups if part.value("vgname") == group]
-        beside_ = [part for part in groups if part.unit == one.unit]
+        beside_ = [part for part in groups if part.top_level_id == one.top_level_id]
         if mine and all(part.value("lvname") not in ("", volume) for part in mine):
-            yield diagnostic_at(*(part.parameters["lvname"][1] for part in mine), one.place,
+            yield diagnostic_at(*(part.parameters["lvname"][1] for part in mine), one.location,
                      message=f"{one.id} needs the volume {volume}, and {mine[0].id} activates {mine[0].value('lvname')} "
                           "alone: it can't be mounted")
         elif not mine and beside_ and known <= used:
@@ -241,7 +241,7 @@ def not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def by_turn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that comes when iSCSI logs in, and is called by the order in which disks come."""
     for one in config.cib.resources:
-        device, beside_ = one.value("device"), config.cib.units[one.unit]
+        device, beside_ = one.value("device"), config.cib.primitives_in[one.top_level_id]
         if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in beside_):
             yield diagnostic_at(one.parameters["device"][1],
                      message=f"{one.id}: {device}: a disk of iSCSI gets such a name in the order in which disks are "
@@ -262,7 +262,7 @@ def other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             continue
         for part in others:
             group = _volume(part)[0]
-            if (part.type in ("Filesystem", "iSCSILogicalUnit") and part.unit in near and group
+            if (part.type in ("Filesystem", "iSCSILogicalUnit") and part.top_level_id in near and group
                     and group not in groups):
                 word = "vgname" if "vgname" in one.parameters else "volgrpname"
                 its = "device" if "device" in part.parameters else "path"

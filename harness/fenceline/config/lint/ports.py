@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import read_ini
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import read_ini
 from fenceline.config.lint.paths import may_meet
 
 _ADDRESS = r"(?:([\w.*-]*|\[\S*\]):)?"
@@ -33,11 +33,11 @@ def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     found = []
     for who, files, has, listens in _LISTENERS:
         mine = [one for one in config.cib.resources if re.fullmatch(who, one.type.removesuffix(".service"))]
-        for file in config.own if len(mine) == 1 else ():
+        for file in config.service_files if len(mine) == 1 else ():
             # a client's part says where it asks
             text = re.sub(r"(?ms)^\[(?:client|mysql)\b.*?(?=^\[|\Z)", lambda match: "\n" * match[0].count("\n"),
                           file.source.text)
-            if re.fullmatch(files, file.base) and re.search(has, text):
+            if re.fullmatch(files, file.basename) and re.search(has, text):
                 found += [(mine[0], match[1], match[2], file.source.at(number))
                           for number, line in enumerate(text.splitlines(), 1)
                           if (match := re.match(listens, line)) and match[2] != "0"]
@@ -54,15 +54,15 @@ def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
 def empty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A range that ends before it begins, and an FTP server that waits for an inetd."""
-    for file in config.own:
-        told = read_ini(file).told
+    for file in config.service_files:
+        told = read_ini(file).options
         for (section, word), (value, place) in told.items():
             most, there = told.get((section, word.replace("min", "max", 1)), ("", ""))
             if re.search("min.*port|port.*min", word) and value.isdigit() and most.isdigit() and 0 < int(most) < int(
                     value):
                 yield diagnostic_at(place, there, message=f"{word} is {value}, and the most is {most}: there is no port between them")
         value, place = told.get(("", "listen"), ("", ""))
-        if "vsftpd" in file.base and value.upper() == "NO" and told.get(("", "listen_ipv6"), ("", ""))[
-                0].upper() != "YES" and not any("inetd" in one.name for one in config.own):
+        if "vsftpd" in file.basename and value.upper() == "NO" and told.get(("", "listen_ipv6"), ("", ""))[
+                0].upper() != "YES" and not any("inetd" in one.name for one in config.service_files):
             yield diagnostic_at(place, message="listen is off, also for IPv6: vsftpd ends at once, as it is to be started by an "
                                  "inetd")

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.advice import STORAGE
-from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.agent_catalog import STORAGE_AGENTS
+from fenceline.config.source.typos import intended_name
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import beside, own_addresses
 from fenceline.config.lint.needs import NO_SERVICE
 
@@ -31,7 +31,7 @@ _USUAL = {"gitea": 3000, "forgejo": 3000, "grafana-server": 3000, "jenkins": 808
 
 def _behind(config: SourceConfig) -> list[Primitive]:
     """The services that a proxy may ask."""
-    return [one for one in config.cib.resources if one.type not in (*STORAGE, *NO_SERVICE)
+    return [one for one in config.cib.resources if one.type not in (*STORAGE_AGENTS, *NO_SERVICE)
             and not _PROXIES.fullmatch(one.type.removesuffix(".service"))]
 
 
@@ -40,10 +40,10 @@ def to_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks one node for what moves with it."""
     own, behind = own_addresses(config), _behind(config)
     proxies = [one for one in config.cib.resources if _PROXIES.fullmatch(one.type.removesuffix(".service"))]
-    moves = {unit for one in proxies if one.cloned is None for unit in beside(config.cib, one)}
-    asked = [(match[1], source.at(number)) for source, number, line in lines(config.own)
+    moves = {unit for one in proxies if one.clone is None for unit in beside(config.cib, one)}
+    asked = [(match[1], source.at(number)) for source, number, line in numbered_lines(config.service_files)
              if line.lstrip()[:1] not in ("#", ";") and (match := _AWAY.match(line)) and match[1] in own]
-    if len({address for address, _ in asked}) == 1 and behind and all(one.unit in moves for one in behind):
+    if len({address for address, _ in asked}) == 1 and behind and all(one.top_level_id in moves for one in behind):
         yield diagnostic_at(*(place for _, place in asked),
                  message=f"{asked[0][0]} is one node's own address, and {behind[0].id} moves with the proxy: after a "
                       "failover nobody answers there; 127.0.0.1 is wherever it runs")
@@ -54,7 +54,7 @@ def to_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks at a port where nobody listens, beside a service that nobody asks."""
     asked: dict[int, str] = {}
     listens: dict[int, tuple[str, str]] = {}
-    for source, number, line in lines(config.own):
+    for source, number, line in numbered_lines(config.service_files):
         text = "" if line.lstrip()[:1] in ("#", ";") else line
         if match := _ASKS.match(text):
             asked.setdefault(int(match[1]), source.at(number))
@@ -70,7 +70,7 @@ def to_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     asks = {source_place.rpartition(":")[0] for source_place in asked.values()}
     there = {its: at_ for its, (at_, file) in listens.items() if its not in asked and file not in asks
              and re.search(re.escape(re.sub(r"[\d.]+$", "", name)), file + "".join(
-                 one.on_node or "" for one in config.own if one.name == file))}
+                 one.path_on_node or "" for one in config.service_files if one.name == file))}
     usual = _USUAL.get(name, port)
     if there:
         yield diagnostic_at(place, *there.values(), message=f"nobody listens on port {port}: {behind[0].id} does on "
@@ -82,9 +82,9 @@ def to_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("proxied-to-unknown", "nginx: upstream, proxy_pass: host not found in upstream", SHOWN_BY_POWER_LOSS)
 def to_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A name a letter away from the group of servers that is meant: nginx does not start."""
-    known = {match[1] for _, _, line in lines(config.own) if (match := re.match(r"\s*upstream\s+([\w.-]+)", line))}
-    for source, number, line in lines(config.own if known else ()):
+    known = {match[1] for _, _, line in numbered_lines(config.service_files) if (match := re.match(r"\s*upstream\s+([\w.-]+)", line))}
+    for source, number, line in numbered_lines(config.service_files if known else ()):
         match = re.search(r"\b(?:proxy|fastcgi|uwsgi|grpc)_pass\s+(?:\w+://)?([\w.-]+)", line.partition("#")[0])
-        near = nearly(match[1], known) if match else ""
+        near = intended_name(match[1], known) if match else ""
         if near:
             yield diagnostic_at(source.at(number), message=f"there is no upstream {match[1]}, but {near}: nginx does not start")

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import File, SourceConfig, nodes_of
-from fenceline.config.adopt.plainfiles import Told
+from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
+from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pcs import read_pcs
 from fenceline.config.lint.spelling import VALUES, misspelt
 
 
-def _number(told: Told | None) -> int | None:
+def _number(told: LocatedValue | None) -> int | None:
     return int(told.value) if told is not None and told.value.strip().isdigit() else None
 
 
-def votes(corosync: File) -> int:
+def votes(corosync: BlockFile) -> int:
     """How many votes its nodes have."""
     found = 0
     for node in nodes_of(corosync):
@@ -34,7 +34,7 @@ def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     # cman has no such word: there it is so by nature
     if told is not None and "wait_for_all" in corosync.source.text and told.value == "0" and _number(
             corosync.last("quorum", "two_node")) == 1:
-        yield diagnostic_at(told.place, message="wait_for_all is off with two_node: a node that boots and does not see the other has "
+        yield diagnostic_at(told.location, message="wait_for_all is off with two_node: a node that boots and does not see the other has "
                                   "quorum at once and shoots it; with dead heartbeat links the two shoot each other at "
                                   "every boot")
 
@@ -47,20 +47,20 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     policy_ = config.option("no-quorum-policy")
     if corosync and not nodes and config.cib and len(config.members) == 2 and not any(corosync.root.all("quorum")) \
             and any(corosync.root.all("service")) and (policy_ is None or policy_.value == "stop"):
-        yield diagnostic_at(policy_.place if policy_ else config.cib.source.at(1),
+        yield diagnostic_at(policy_.location if policy_ else config.cib.source.at(1),
                  message="two nodes of Corosync 1, whose votes Pacemaker counts itself, and no-quorum-policy is stop: "
                       "when one is lost, the other has no quorum, and stops its services")
     if not nodes:
         return
     told = corosync.last("quorum", "two_node")
-    if _number(told) == 1 and (len(nodes) != 2 or config.has_device):
-        why = "a quorum device" if config.has_device else f"{len(nodes)} nodes"
-        yield diagnostic_at(told.place, message=f"two_node with {why}: it is for two nodes that nobody decides between")
+    if _number(told) == 1 and (len(nodes) != 2 or config.has_quorum_device):
+        why = "a quorum device" if config.has_quorum_device else f"{len(nodes)} nodes"
+        yield diagnostic_at(told.location, message=f"two_node with {why}: it is for two nodes that nobody decides between")
     elif _number(told) == 1 and policy_ is not None and policy_.value.lower() == "ignore":
-        yield diagnostic_at(policy_.place, told.place, is_note=True,
+        yield diagnostic_at(policy_.location, told.location, is_note=True,
                  message="no-quorum-policy=ignore with two_node: one of two nodes has quorum as it is, but for one that "
                       "boots and has not seen the other yet: that one shoots it now, and starts the services")
-    elif _number(told) != 1 and len(nodes) == 2 and not config.has_device and votes(
+    elif _number(told) != 1 and len(nodes) == 2 and not config.has_quorum_device and votes(
             corosync) == 2 and corosync.last("quorum", "provider"):
         block = next(corosync.root.all("quorum"))
         ignored = policy_ if policy_ is not None and policy_.value.lower() == "ignore" else None
@@ -68,11 +68,11 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if _number(ties) == 1:
             which = who.value.split()[0] if who is not None and who.value else "lowest"
             if not ignored:
-                yield diagnostic_at(ties.place, message=f"auto_tie_breaker with two nodes: the one with the nodeid {which} always "
+                yield diagnostic_at(ties.location, message=f"auto_tie_breaker with two nodes: the one with the nodeid {which} always "
                                           "has quorum, and the other one never alone: when that node is lost, nobody "
                                           "takes over")
         elif ignored:
-            yield diagnostic_at(corosync.at(block), ignored.place, is_note=True,
+            yield diagnostic_at(corosync.at(block), ignored.location, is_note=True,
                      message="no-quorum-policy=ignore in the place of two_node: a node that boots and does not see the "
                           "other does not wait for it, and starts the services too")
         else:
@@ -87,9 +87,9 @@ def last_man(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     corosync = config.corosync
     told = {word: corosync.last("quorum", word) if corosync else None
             for word in ("last_man_standing", "wait_for_all", "auto_tie_breaker", "two_node")}
-    if _number(told["last_man_standing"]) == 1 and not config.has_device and not any(
+    if _number(told["last_man_standing"]) == 1 and not config.has_quorum_device and not any(
             _number(told[word]) == 1 for word in ("wait_for_all", "auto_tie_breaker", "two_node")):
-        yield diagnostic_at(told["last_man_standing"].place,
+        yield diagnostic_at(told["last_man_standing"].location,
                  message="last_man_standing without wait_for_all: nodes that were left out, and start again without the "
                       "others, may have quorum beside those that went on")
 
@@ -104,11 +104,11 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     device = corosync.last("quorum", "device", "votes") if corosync else None
     there = votes(corosync) + (_number(device) or 0) if nodes else 0
     if device is not None and expected is not None and expected - (_number(device) or 0) < 2:
-        yield diagnostic_at(told.place, device.place,
+        yield diagnostic_at(told.location, device.location,
                  message=f"expected_votes is {expected}, the quorum device's {device.value} among them: fewer than two "
                       "are left for the nodes, and Corosync does not start")
-    elif expected is not None and nodes and (device or not config.has_device) and expected != there:
-        yield diagnostic_at(told.place, message=_expected(expected, there))
+    elif expected is not None and nodes and (device or not config.has_quorum_device) and expected != there:
+        yield diagnostic_at(told.location, message=_expected(expected, there))
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
         members = [one for one in root.walk() if one.tag == "clusternode"]
@@ -195,14 +195,14 @@ def policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """``ignore`` where there is a majority; ``stop`` where locks can't be let go."""
     told = config.option("no-quorum-policy")
     value = told.value.lower() if told else "stop"
-    if value == "ignore" and (len(config.members) > 2 or config.has_device):
-        yield diagnostic_at(told.place, message=f"no-quorum-policy=ignore with {len(config.members)} nodes: a node that is cut off "
+    if value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):
+        yield diagnostic_at(told.location, message=f"no-quorum-policy=ignore with {len(config.members)} nodes: a node that is cut off "
                                   "goes on as if it had quorum, shoots the others and starts their services")
     locks = [one for one in config.cib.resources if one.type in ("controld", "o2cb")]
     if told is None and "no-quorum-policy" in misspelt(config) or told and value not in VALUES["no-quorum-policy"]:
         return  # that it is misspelt is said
     if value in ("stop", "suicide", "fence") and locks:
-        place = told.place if told else locks[0].place
+        place = told.location if told else locks[0].location
         yield diagnostic_at(place, message=f"no-quorum-policy={value} with a cluster file system: a node without quorum can't "
                              "unmount what its locks wait for, its stops time out, and it is shot as soon as there is "
                              "quorum; freeze is what dlm needs")
@@ -258,7 +258,7 @@ def _told_addresses(node: Directive) -> set[str]:
     return {one.value for one in node.body or () if one.name.startswith("ring")}
 
 
-def _said(file: File) -> list[object]:
+def _said(file: BlockFile) -> list[object]:
     """What it says, but for what is each node's own: its network's address, and its number."""
     def inside(block: Directive) -> list[object]:
         return [(one.name.rstrip(":"), one.value if one.body is None else inside(one)) for one in block.body or ()
@@ -283,5 +283,5 @@ def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                                                    "memberships may never settle")
         return
     if value is not None and value < 1.2 * (token or 3000):
-        yield diagnostic_at(told.place, message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): memberships "
+        yield diagnostic_at(told.location, message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): memberships "
                                   "may never settle")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import is_true
 from fenceline.config.lint.addresses import floating, network, own_addresses
 from fenceline.config.lint.paths import is_under
@@ -26,13 +26,13 @@ def not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Replicas that never hear who was promoted, or of a node that is none."""
     cib = config.cib
     for one in cib.resources:
-        if one.cloned is None or not cib.is_promotable(one.cloned.get("id")) or one.type not in _NOTIFIED:
+        if one.clone is None or not cib.is_promotable(one.clone.get("id")) or one.type not in _NOTIFIED:
             continue
-        if not is_true(one.meta | cib.meta_of(one.cloned), "notify", False):
-            yield diagnostic_at(cib.at(one.cloned), message=f"{one.cloned.get('id')} has no notify=true: {one.id} is not told who is "
+        if not is_true(one.meta | cib.meta_of(one.clone), "notify", False):
+            yield diagnostic_at(cib.at(one.clone), message=f"{one.clone.get('id')} has no notify=true: {one.id} is not told who is "
                                               "promoted, and its replicas follow nobody")
         if one.type == "pgsql" and one.value("rep_mode", "none") == "none":
-            yield diagnostic_at(one.parameters.get("rep_mode", ("", one.place))[1],
+            yield diagnostic_at(one.parameters.get("rep_mode", ("", one.location))[1],
                      message=f"{one.id}: rep_mode is none, as it is by default: each node has a database of its own, and "
                           "none is promoted")
         told = [name for name in re.split(r"[\s,]+", one.value("node_list")) if name]
@@ -49,10 +49,10 @@ def several(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases that are written to, of a kind of which all others follow one."""
     cib = config.cib
     for one in cib.resources:
-        meta = cib.meta_of(one.cloned) if one.cloned is not None and one.type in _ONE_WRITER else {}
+        meta = cib.meta_of(one.clone) if one.clone is not None and one.type in _ONE_WRITER else {}
         most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
         if most.isdigit() and int(most) > 1:
-            yield diagnostic_at(place, message=f"{one.cloned.get('id')} is promoted on {most} nodes: {one.id} has one that "
+            yield diagnostic_at(place, message=f"{one.clone.get('id')} is promoted on {most} nodes: {one.id} has one that "
                                  "is written to, and replicas of that: the second one has a history of its own")
 
 
@@ -60,14 +60,14 @@ def several(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A Galera cluster of which one node alone is a database."""
     cib = config.cib
-    for one in (one for one in cib.resources if one.type == "galera" and one.cloned is not None):
-        meta = cib.meta_of(one.cloned)
-        most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(one.cloned))
+    for one in (one for one in cib.resources if one.type == "galera" and one.clone is not None):
+        meta = cib.meta_of(one.clone)
+        most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(one.clone))
         if most.isdigit() and int(most) < min(3, len(config.members)):
-            yield diagnostic_at(place, message=f"{one.cloned.get('id')} is promoted on {most} of {len(config.members)} nodes: in "
+            yield diagnostic_at(place, message=f"{one.clone.get('id')} is promoted on {most} of {len(config.members)} nodes: in "
                                  "Galera only promoted instances are members: the other nodes have no copy")
         told = [(one.value("wsrep_cluster_address"), one.parameters.get("wsrep_cluster_address", ("", ""))[1])]
-        told += [(match[1], source.at(number)) for source, number, line in lines(config.own)
+        told += [(match[1], source.at(number)) for source, number, line in numbered_lines(config.service_files)
                  if (match := re.match(r"""\s*wsrep_cluster_address\s*=\s*["']?([^"'\s]+)""", line))]
         for text, place in told:
             named = [name.partition(":")[0] for name in re.split(r"[,\s]+", re.sub(r"^gcomm://", "", text)) if name]
@@ -86,15 +86,15 @@ def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two databases of which the one that is left has no majority."""
     helped = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", one.source.text) for one in config.files)
     for one in config.cib.resources if len(config.members) == 2 and not helped else ():
-        if one.type == "galera" and one.cloned is not None and not is_true(one.parameters, "two_node_mode", False):
-            yield diagnostic_at(one.place, message=f"{one.id}: of two nodes the one that is left has no majority, and Galera takes "
+        if one.type == "galera" and one.clone is not None and not is_true(one.parameters, "two_node_mode", False):
+            yield diagnostic_at(one.location, message=f"{one.id}: of two nodes the one that is left has no majority, and Galera takes "
                                      "no writes there: it needs two_node_mode, or an arbitrator (garbd)")
 
 
 def replicated(config: SourceConfig) -> list[Primitive]:
     """The instances of PostgreSQL that an agent promotes."""
-    return [one for one in config.cib.resources if one.type in ("pgsql", "pgsqlms") and one.cloned is not None
-            and config.cib.is_promotable(one.cloned.get("id"))]
+    return [one for one in config.cib.resources if one.type in ("pgsql", "pgsqlms") and one.clone is not None
+            and config.cib.is_promotable(one.clone.get("id"))]
 
 
 def _upstream(line: str) -> dict[str, str]:
@@ -109,7 +109,7 @@ def follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     databases, there = replicated(config), floating(config.cib)
     own = own_addresses(config)
     off = {"wal_level": ("minimal",), "hot_standby": ("off", "false", "no", "0"), "max_wal_senders": ("0",)}
-    for file in config.own if databases else ():
+    for file in config.service_files if databases else ():
         text = file.source.text
         port = re.search(r"^\s*port\s*=\s*(\d+)", text, re.MULTILINE)
         for number, line in enumerate(text.splitlines(), 1):
@@ -134,7 +134,7 @@ def called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     if not any(one.type == "pgsqlms" for one in replicated(config)):
         return
     seen: dict[str, str] = {}
-    for source, number, line in lines(config.own):
+    for source, number, line in numbered_lines(config.service_files):
         told = _upstream(line)
         name, place = told.get("application_name", ""), source.at(number)
         if told and not name:
@@ -153,7 +153,7 @@ def called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 def allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that may have less of something than the one that it follows."""
     seen: dict[str, dict[int, str]] = {}
-    for source, number, line in lines(one for one in config.own if one.node and replicated(config)):
+    for source, number, line in numbered_lines(one for one in config.service_files if one.node and replicated(config)):
         match = re.match(r"\s*(max_(?:connections|worker_processes|wal_senders|prepared_transactions|"
                          r"locks_per_transaction))\s*=?\s*(\d+)", line)
         if match:
@@ -167,7 +167,7 @@ def allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", SHOWN_BY_REAL_SERVER_LOSS)
 def not_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Nodes that are told to be of different clusters."""
-    told = {match[1]: source.at(number) for source, number, line in lines(config.own)
+    told = {match[1]: source.at(number) for source, number, line in numbered_lines(config.service_files)
             if (match := re.match(r"""\s*wsrep[-_]cluster[-_]name\s*=\s*["']?([^"'\s#]+)""", line))}
     if len(told) > 1:
         yield diagnostic_at(*told.values(), message=f"wsrep_cluster_name is {' and '.join(told)}: the nodes do not join each other")
@@ -178,9 +178,9 @@ def not_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that begins a cluster of its own whenever it starts, or does not look for one of the others."""
     agent = config.cib is not None and any(one.type == "galera" for one in config.cib.resources)
-    servers = {match[1] for one in config.own for match in re.finditer(
+    servers = {match[1] for one in config.service_files for match in re.finditer(
         r"^\s+server\s+\S+\s+([\w.-]+):3306\b", one.source.text, re.MULTILINE)}
-    told = [(source.at(number), match[1].strip("'\" ")) for source, number, line in lines(config.own)
+    told = [(source.at(number), match[1].strip("'\" ")) for source, number, line in numbered_lines(config.service_files)
             if (match := re.match(r"\s*wsrep[_-]cluster[_-]address\s*=\s*([^#]*)", line))]
     for place, text in told if not agent else ():
         names = {name.partition(":")[0] for name in text.removeprefix("gcomm://").partition("?")[0].split(",") if name}
@@ -194,7 +194,7 @@ def alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 def _is_one(config: SourceConfig) -> bool:
     """Whether the nodes' files are of one database, on a disk that moves."""
-    folders = [match[1] for _, _, line in lines(config.own)
+    folders = [match[1] for _, _, line in numbered_lines(config.service_files)
                if (match := re.match(r"""\s*datadir\s*=\s*["']?(/[^\s"'#]+)""", line))]
     return any(is_under(folder, mount) for folder in ("/var/lib/mysql", *folders)
                for mount in mounted_folders(config))
@@ -206,7 +206,7 @@ def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     seen: dict[tuple[str, str], tuple[str, str]] = {}
     if _is_one(config):
         return
-    for one in (one for one in config.own if one.node):
+    for one in (one for one in config.service_files if one.node):
         for number, line in enumerate(one.source.text.splitlines(), 1):
             match = re.match(r"\s*(server[-_]id|auto[-_]increment[-_]offset)\s*=\s*(\d+)", line)
             if match is None:
@@ -217,11 +217,11 @@ def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 what = "neither takes the other's records" if word == "server_id" else \
                     "both give new records the same numbers"
                 yield diagnostic_at(one.source.at(number), there, message=f"{word} is {value} on {one.node} and on {name}: {what}")
-    texts = {one.node: one for one in config.own if one.node and re.search(r"^\s*server[-_]id\s*=", one.source.text,
+    texts = {one.node: one for one in config.service_files if one.node and re.search(r"^\s*server[-_]id\s*=", one.source.text,
                                                                              re.MULTILINE)}
     logs = {name: re.search(r"^\s*log[-_]bin\b", one.source.text, re.MULTILINE) is not None
             for name, one in texts.items()}
-    promoted = config.cib is not None and any(one.type in ("mysql", "mariadb") and one.cloned is not None
+    promoted = config.cib is not None and any(one.type in ("mysql", "mariadb") and one.clone is not None
                                                 for one in config.cib.resources)
     for name, has in logs.items():
         if not has and any(logs.values()) and (promoted or any(
@@ -235,8 +235,8 @@ def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def _told_mysql(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]]]:
     """{node: {word of my.cnf: (its value, its place)}} of the nodes whose server has a number for its replica."""
     found: dict[str, dict[str, tuple[str, str]]] = {}
-    for one in (one for one in config.own if one.node):
-        for source, number, line in lines([one]):
+    for one in (one for one in config.service_files if one.node):
+        for source, number, line in numbered_lines([one]):
             if match := re.match(r"""\s*([a-z][\w-]*)\s*(?:=\s*["']?([^\s"'#]*).*)?$""", line, re.IGNORECASE):
                 found.setdefault(one.node, {})[match[1].lower().replace("-", "_")] = match[2] or "", source.at(number)
     return {node: told for node, told in found.items() if "server_id" in told}

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.adopt.advice import LOCKS, SELDOM
-from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S
+from fenceline.config.source.typos import intended_name
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_REJOIN, SHOWN_BY_STANDBY, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.scripts import least
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.convert.advised import advised, looked_after
 from fenceline.config.convert.cibvalues import is_true, points, seconds
 from fenceline.config.lint.spelling import misspelt
@@ -33,14 +33,14 @@ def no_monitor(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if one.type in _HELPERS:
             continue
         told = one.ops("monitor")
-        promotes = one.cloned is not None and config.cib.is_promotable(one.cloned.get("id"))
+        promotes = one.clone is not None and config.cib.is_promotable(one.clone.get("id"))
         if not any(op.interval > 0 and (promotes or op.role.lower() in ("", "started")) for op in told):
-            strange = next((op for op in one.operations if nearly(op.name, ("monitor",))), None) if not told else None
+            strange = next((op for op in one.operations if intended_name(op.name, ("monitor",))), None) if not told else None
             role = next((op.role for op in told if op.interval > 0), "")
             what = f"its monitor is of the role {role}, which it never has" if role else \
                 "its monitor has no interval" if told else \
                 f"there is no operation {strange.name}" if strange else "it has no monitor"
-            yield diagnostic_at(told[0].place if told else strange.place if strange else one.place,
+            yield diagnostic_at(told[0].location if told else strange.location if strange else one.location,
                      message=f"{one.id}: {what}: nobody notices its death")
 
 
@@ -48,7 +48,7 @@ def no_monitor(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def promoted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor without a role is not of the promoted instance; two of one interval are one."""
     for one in _resources(config):
-        if one.cloned is None or not config.cib.is_promotable(one.cloned.get("id")):
+        if one.clone is None or not config.cib.is_promotable(one.clone.get("id")):
             continue
         told = [op for op in one.ops("monitor") if op.interval > 0]
         mine = [op for op in told if op.role.lower() in ("master", "promoted")]
@@ -57,10 +57,10 @@ def promoted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 (op.interval, op.timeout) for op in told] in ([(10, 20)], [(60, 20)]):
             continue  # nobody wrote it: pcs adds it where it does not know the agent; theirs takes what the agent says
         if told and not mine:
-            yield diagnostic_at(told[0].place, message=f"{one.id}: no monitor of the promoted role: nobody notices the death of the "
+            yield diagnostic_at(told[0].location, message=f"{one.id}: no monitor of the promoted role: nobody notices the death of the "
                                          "instance that serves")
         elif mine and all(op.interval in others for op in mine):
-            yield diagnostic_at(mine[0].place, *(op.place for op in told if op not in mine and op.interval == mine[0].interval),
+            yield diagnostic_at(mine[0].location, *(op.location for op in told if op not in mine and op.interval == mine[0].interval),
                      message=f"{one.id}: both roles are looked at every {mine[0].interval:g} s: Pacemaker "
                                          "takes one of two monitors of the same interval; they must differ")
 
@@ -71,9 +71,9 @@ def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     for one in _resources(config):
         told = [op for op in one.ops("monitor") if op.interval > 0 and one.type not in _HELPERS]
         seldom = max(looked_after(one.kind, one.type).values())  # its agent's own advice is enough
-        if told and min(op.interval for op in told) > max(budget, SELDOM.get(one.agent, seldom)):
+        if told and min(op.interval for op in told) > max(budget, LONG_MONITOR_INTERVALS_S.get(one.agent, seldom)):
             op = min(told, key=lambda op: op.interval)
-            yield diagnostic_at(op.place, message=f"{one.id}: monitor every {op.interval:g} s, budget {budget:g} s: its death is "
+            yield diagnostic_at(op.location, message=f"{one.id}: monitor every {op.interval:g} s, budget {budget:g} s: its death is "
                                     f"noticed after up to {op.interval:g} s")
 
 
@@ -83,12 +83,12 @@ def ignored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in _resources(config):
         for op in one.operations:
             if op.on_fail == "ignore" and op.name in ("monitor", "start", "stop", "promote", "demote"):
-                yield diagnostic_at(op.fails_at, message=f"{one.id}: {op.name} with on-fail=ignore: what fails is left as it is, and "
+                yield diagnostic_at(op.on_fail_location, message=f"{one.id}: {op.name} with on-fail=ignore: what fails is left as it is, and "
                                         "the rest goes on beside it")
             elif op.on_fail in ("block", "stop") and op.name in ("monitor", "start"):
                 what = "what died stays dead" if op.name == "monitor" else "what does not start on one node is tried " \
                                                                            "on no other"
-                yield diagnostic_at(op.fails_at, message=f"{one.id}: {op.name} with on-fail={op.on_fail}: {what} until somebody "
+                yield diagnostic_at(op.on_fail_location, message=f"{one.id}: {op.name} with on-fail={op.on_fail}: {what} until somebody "
                                            "cleans up")
 
 
@@ -99,7 +99,7 @@ def stop_blocks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in _resources(config):
         for op in one.ops("stop"):
             if op.on_fail == "block" and config.cib.is_on("stonith-enabled", True):
-                yield diagnostic_at(op.fails_at, message=f"{one.id}: stop with on-fail=block: when it fails, the service stays half "
+                yield diagnostic_at(op.on_fail_location, message=f"{one.id}: stop with on-fail=block: when it fails, the service stays half "
                                         "stopped where it is, and nobody is fenced for it")
 
 
@@ -109,12 +109,12 @@ def short_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in _resources(config):
         short = [(op, time) for op in one.operations if op.name not in ("meta-data", "validate-all")
                  and (one.kind, op.name) != ("systemd", "monitor")
-                 and (time := least(config, one, op.name)) and op.timeout < time
-                 and (op.says_timeout or not config.cib.by_pcs or "timeout" in config.cib.op_defaults)]
+                 and (time := minimum_timeout_s(config, one, op.name)) and op.timeout < time
+                 and (op.has_explicit_timeout or not config.cib.by_pcs or "timeout" in config.cib.op_defaults)]
         if short:
-            told = dict.fromkeys(f"{op.name} has {op.timeout:g} s{'' if op.says_timeout else ' by default'} (the "
+            told = dict.fromkeys(f"{op.name} has {op.timeout:g} s{'' if op.has_explicit_timeout else ' by default'} (the "
                                  f"advice is {time:g} s)" for op, time in short)
-            yield diagnostic_at(*(op.place for op, _ in short), message=f"{one.id} ({one.agent}): {', '.join(told)}")
+            yield diagnostic_at(*(op.location for op, _ in short), message=f"{one.id} ({one.agent}): {', '.join(told)}")
 
 
 @rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", SHOWN_BY_STANDBY)
@@ -127,12 +127,12 @@ def missing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         if config.cib.by_pcs:
             continue
         missing = [(action, time) for action in ("start", "stop") if not one.ops(action)
-                   and (time := least(config, one, action)) and time > usual]
+                   and (time := minimum_timeout_s(config, one, action)) and time > usual]
         if missing:
             whose = "by default" if place else "of Pacemaker's own"
             text = " and ".join(f"{action} has {usual:g} s {whose} (the advice is {time:g} s)"
                                 for action, time in missing)
-            found.append((one.place, f"{one.id} ({one.agent}): {text}"))
+            found.append((one.location, f"{one.id} ({one.agent}): {text}"))
     if place and found:  # one line is to blame
         yield diagnostic_at(place, *(where for where, _ in found), message="; ".join(text for _, text in found))
     else:
@@ -199,7 +199,7 @@ def tried_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     names = [one.id for one in _resources(config) if not 0 < points(one.meta.get(
         "migration-threshold", ("0", ""))[0]) < _NEVER and one.id not in sum(never.values(), [])]
     if names:
-        yield diagnostic_at(told.place, message=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: "
+        yield diagnostic_at(told.location, message=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: "
                                   "where a start fails, it is tried again for ever, and never on another node")
 
 
@@ -208,7 +208,7 @@ def interleave(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that depends on another: the return of one node restarts it everywhere."""
     cib = config.cib
     told = dict.fromkeys((first, then) for one in cib.constraints("rsc_order")
-                         if one.get("kind", "Mandatory").lower() == "mandatory" for then, first in cib.ties(one))
+                         if one.get("kind", "Mandatory").lower() == "mandatory" for then, first in cib.dependencies(one))
     for first, then in told:
         if first in cib.clones and then in cib.clones and first != then:
             meta = {**cib.defaults, **cib.meta_of(cib.clones[then])}
@@ -230,10 +230,10 @@ def _inner(clone: object) -> str:
 def locks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DLM's death can't be mended but by fencing."""
     for one in _resources(config):
-        if one.type in LOCKS and one.type != "lvmlockd":
+        if one.type in LOCK_MANAGER_AGENTS and one.type != "lvmlockd":
             for op in one.ops("monitor"):
                 if op.on_fail in ("restart", "stop"):
-                    yield diagnostic_at(op.place, message=f"{one.id}: monitor with on-fail={op.on_fail}: the locks of a dlm that "
+                    yield diagnostic_at(op.location, message=f"{one.id}: monitor with on-fail={op.on_fail}: the locks of a dlm that "
                                             "died are let go by fencing its node only", is_note=True)
 
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from fenceline.config.adopt.cman import on_pacemaker
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.lint.diagnostic import SHOWN_BY_COLD_START, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.oldgroups import as_groups
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.haresources_cib import with_haresources_cib
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of
 from fenceline.config.convert.xmltree import Element
 from fenceline.config.lint.devices import BMCS, is_pdu
@@ -67,7 +67,7 @@ def alike(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
 def of_lines(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What the services' own files say, against the line of haresources that starts them."""
     if config.haresources and config.cib is None:
-        yield from _of_own_files(config, as_groups(config), budget)
+        yield from _of_own_files(config, with_haresources_cib(config), budget)
 
 
 def _of_own_files(config: SourceConfig, made: SourceConfig, budget: float) -> Iterator[Diagnostic]:

@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, network, own_addresses
@@ -21,8 +21,8 @@ _ROUTES = re.compile(r"^\s*(?:Sync\s*\{|.*\b(?:MASQUERADE|SNAT|masquerade|snat t
 @rule("router-forwards-nothing", "ip(7): ip_forward", SHOWN_BY_POWER_LOSS)
 def forwards_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall that passes nothing on."""
-    if config.keepalived and any(_ROUTES.search(one.source.text) for one in config.own):
-        for source, number, line in lines(config.own):
+    if config.keepalived and any(_ROUTES.search(one.source.text) for one in config.service_files):
+        for source, number, line in numbered_lines(config.service_files):
             if re.match(r"\s*net[./]ipv4[./]ip_forward\s*=\s*0\b", line):
                 yield diagnostic_at(source.at(number), message="ip_forward is 0, and this is a router: it passes nothing on when it "
                                                  "has the addresses")
@@ -32,9 +32,9 @@ def forwards_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 def not_copied(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall that sends its table to itself, or to nobody."""
     told: list[dict[str, tuple[str, str]]] = []
-    for file in config.own:
+    for file in config.service_files:
         found = {}
-        for source, number, line in lines([file]):
+        for source, number, line in numbered_lines([file]):
             if match := re.match(r"\s*(IPv[46]_(?:Destination_)?Address|Port|Group)\s+(\S+)", line, re.IGNORECASE):
                 found.setdefault(match[1].lower(), (match[2], source.at(number)))
         if any("destination" in word for word in found):
@@ -101,7 +101,7 @@ def go_past(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
              if (kind := server.last("lb_kind", "lvs_method")) and kind.value.upper() == "NAT"
              for real in server.all("real_server") if len(real.words) > 1}
     inside = {one for one in floating_anywhere(config) if network(one) in set(map(network, reals))}
-    for file in config.own if reals and inside else ():
+    for file in config.service_files if reals and inside else ():
         text = file.source.text
         address = re.search(r"^\s*(?:IPADDR\d*\s*=|address\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         way = re.search(r"^\s*(?:GATEWAY\s*=|gateway\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)

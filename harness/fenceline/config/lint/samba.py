@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import InputFile
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import Ini, read_ini
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import IniFile, read_ini
 from fenceline.config.convert.cibvalues import is_true
 from fenceline.config.convert.names import is_address
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
@@ -30,19 +30,19 @@ def _lines(file: InputFile) -> list[tuple[str, str]]:
 
 def _lists(config: SourceConfig, pattern: re.Pattern[str]) -> Iterator[list[tuple[str, str]]]:
     """The files whose lines are all like ``pattern``."""
-    for one in config.own:
+    for one in config.service_files:
         lines = _lines(one)
         if len(lines) > 1 and all(pattern.fullmatch(text) for text, _ in lines):
             yield lines
 
 
-def _of_samba(config: SourceConfig) -> Iterator[Ini]:
-    return (read_ini(one) for one in config.own if re.search(r"^\s*\[global\]", one.source.text, re.MULTILINE))
+def _of_samba(config: SourceConfig) -> Iterator[IniFile]:
+    return (read_ini(one) for one in config.service_files if re.search(r"^\s*\[global\]", one.source.text, re.MULTILINE))
 
 
-def _of_ctdb(config: SourceConfig) -> Iterator[Ini]:
+def _of_ctdb(config: SourceConfig) -> Iterator[IniFile]:
     """Its ctdb.conf, or the older file of shell variables."""
-    return (read_ini(one) for one in config.own if re.search(r"^\s*(\[cluster\]|CTDB_NODES=|CTDB_RECOVERY_LOCK=|"
+    return (read_ini(one) for one in config.service_files if re.search(r"^\s*(\[cluster\]|CTDB_NODES=|CTDB_RECOVERY_LOCK=|"
                                                                r"CTDB_PUBLIC_ADDRESSES=)", one.source.text, re.M))
 
 
@@ -66,7 +66,7 @@ def not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     writes = any(is_true(one.parameters, "ctdb_manages_samba", False) and one.kind == "ocf" for one in agents)
     shares = bool(agents) or any(_of_ctdb(config))
     for one in _of_samba(config):
-        value, place = one.told.get(("global", "clustering"), ("no", one.heads["global"]))
+        value, place = one.options.get(("global", "clustering"), ("no", one.sections["global"]))
         is_on = value.lower() in ("yes", "true", "1", "on")
         if shares and not is_on and not writes:
             yield diagnostic_at(place, message="clustering is off, and the nodes share their files by CTDB: each Samba knows its own "
@@ -80,8 +80,8 @@ def shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba that listens on the addresses of one node, and not on the one that moves."""
     there = floating_anywhere(config)
     for one in _of_samba(config) if there else ():
-        told, place = one.told.get(("global", "interfaces"), ("", ""))
-        only, _ = one.told.get(("global", "bind interfaces only"), ("no", ""))
+        told, place = one.options.get(("global", "interfaces"), ("", ""))
+        only, _ = one.options.get(("global", "bind interfaces only"), ("no", ""))
         entries = re.split(r"[,\s]+", told)
         if only.lower() not in ("yes", "true", "1") or not all(re.match(r"lo$|\d+\.", its) for its in entries):
             continue  # the name of a card: all that is on it
@@ -98,10 +98,10 @@ def started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         ".service")) and one.kind != "ocf"]
     told = [one.parameters["ctdb_manages_samba"][1] for one in config.cib.resources
             if one.type == "CTDB" and is_true(one.parameters, "ctdb_manages_samba", False)]
-    told += [place for one in _of_ctdb(config) for (_, word), (value, place) in one.told.items()
+    told += [place for one in _of_ctdb(config) for (_, word), (value, place) in one.options.items()
              if word == "ctdb_manages_samba" and value.lower() in ("yes", "true", "1")]
     if units and told:
-        yield diagnostic_at(*told, *(one.place for one in units),
+        yield diagnostic_at(*told, *(one.location for one in units),
                  message=f"CTDB starts Samba, and so does {units[0].id}: where one of them stops it, it is dead for the "
                       "other")
 
@@ -112,13 +112,13 @@ def lock(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     resources = config.cib.resources if config.cib else []
     if any(one.value("ctdb_recovery_lock") for one in resources):
         return  # the agent's holds
-    shared = [one.value("directory") for one in resources if one.type == "Filesystem" and one.cloned is not None
+    shared = [one.value("directory") for one in resources if one.type == "Filesystem" and one.clone is not None
               and one.value("directory")]
     for one in _of_ctdb(config):
-        told = [one.told[key] for key in (("cluster", "recovery lock"), ("cluster", "cluster lock"),
-                                          ("", "ctdb_recovery_lock")) if key in one.told and one.told[key][0]]
+        told = [one.options[key] for key in (("cluster", "recovery lock"), ("cluster", "cluster lock"),
+                                          ("", "ctdb_recovery_lock")) if key in one.options and one.options[key][0]]
         if not told:
-            yield diagnostic_at(one.heads.get("cluster", one.file.source.at(1)),
+            yield diagnostic_at(one.sections.get("cluster", one.file.source.at(1)),
                      message="CTDB has no recovery lock: when the nodes don't see each other, each half recovers alone, "
                           "and both write")
         for path, place in told[:1]:
@@ -181,7 +181,7 @@ def share(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     mounts = [one.value("directory").rstrip("/") for one in resources if one.type == "Filesystem"
               and len(one.value("directory")) > 1]
     for one in _of_samba(config) if mounts else ():
-        for (section, word), (path, place) in one.told.items():
+        for (section, word), (path, place) in one.options.items():
             if word in ("path", "directory") and section != "global" and path.startswith("/") and not any(
                     f"{path}/".startswith(f"{mount}/") for mount in mounts) and not _ITS_OWN.match(path):
                 yield diagnostic_at(place, message=f"[{section}]: {path} is on no file system of the cluster ({', '.join(mounts)}): "

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.fencetimes import is_sbd
+from fenceline.config.source.fence_devices import is_sbd
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import seconds
 
 _PILL = "all networks of the active node are cut, those to its disks too"
@@ -23,7 +23,7 @@ def message_wait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
              and int(values["msgwait"].value) < 2 * int(values["watchdog"].value)]
     if short:
         watchdog, wait = short[0][1]["watchdog"].value, short[0][1]["msgwait"].value
-        places = [values[word].place for _, values in short for word in ("watchdog", "msgwait")]
+        places = [values[word].location for _, values in short for word in ("watchdog", "msgwait")]
         yield diagnostic_at(*places, message=f"msgwait {wait} s is less than 2 x watchdog {watchdog} s: the survivor takes over "
                                f"{wait} s after the pill, while a node that can't read it is reset up to {watchdog} s "
                                "after it lost its disk")
@@ -32,7 +32,7 @@ def message_wait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("sbd-watchdog-short", "sbd(8): the watchdog's timeout is longer than a path takes to fail", _PILL)
 def hasty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node resets itself as its disk is late for a moment."""
-    told = [(values["watchdog"].value, values["watchdog"].place) for _, values in config.sbd_dump
+    told = [(values["watchdog"].value, values["watchdog"].location) for _, values in config.sbd_dump
             if "watchdog" in values]
     if not told and config.sbd_settings:
         told = [(words[0], config.sbd_settings.at(line)) for line, words in config.sbd_settings.all(
@@ -82,16 +82,16 @@ def diskless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     device = config.corosync.last("quorum", "device", "sync_timeout") if config.corosync else None
     patience = float(device.value) / 1000 if device and device.value.isdigit() else 30.0
-    if config.has_device and watchdog <= patience and lines:
-        yield diagnostic_at(settings.at(lines[-1][0]), *([device.place] if device else []),
+    if config.has_quorum_device and watchdog <= patience and lines:
+        yield diagnostic_at(settings.at(lines[-1][0]), *([device.location] if device else []),
                  message=f"SBD_WATCHDOG_TIMEOUT {watchdog:g} s is not longer than the {patience:g} s for which the quorum "
                       "device may think about a new membership (sync_timeout): nodes reset themselves meanwhile")
     if told is not None and 0 < wait <= watchdog:
-        yield diagnostic_at(told.place, *(settings.at(line) for line, _ in lines[-1:]),
+        yield diagnostic_at(told.location, *(settings.at(line) for line, _ in lines[-1:]),
                  message=f"stonith-watchdog-timeout {wait:g} s is not longer than the watchdog's {watchdog:g} s: a lost "
                       "node is taken for reset before it is; twice as long is right")
     elif config.cib.has_watchdog and not wait:
-        yield diagnostic_at(told.place if told else config.cib.source.at(1),
+        yield diagnostic_at(told.location if told else config.cib.source.at(1),
                  message="SBD without a disk, and no stonith-watchdog-timeout: nobody is fenced, and nothing recovered")
 
 
@@ -102,11 +102,11 @@ def not_running(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if told is not None and not config.cib.is_on("have-watchdog", True):
         wait = config.option("stonith-watchdog-timeout")
         if wait is not None and re.search(r"[1-9]", wait.value):
-            yield diagnostic_at(wait.place, told.place, message=f"stonith-watchdog-timeout is {wait.value}, and sbd does not run "
+            yield diagnostic_at(wait.location, told.location, message=f"stonith-watchdog-timeout is {wait.value}, and sbd does not run "
                                                   "(have-watchdog is false): Pacemaker ends itself on every node")
         for one in config.cib.devices:
             if is_sbd(one):
-                yield diagnostic_at(told.place, one.place, message=f"{one.id} sends pills, and have-watchdog is false: sbd does not "
+                yield diagnostic_at(told.location, one.location, message=f"{one.id} sends pills, and have-watchdog is false: sbd does not "
                                                      "run on the nodes, so that nobody swallows them")
 
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.scripts import scripts
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.custom_agents import custom_agents
 
 _OCF_SAYS = "OCF resource agent API: return codes; Pacemaker Administration, Requirements for OCF resource agents"
 #: A function of a shell script, up to the brace in its first column.
@@ -23,12 +23,12 @@ _NOT_RUNNING = re.compile(rf"(?:OCF_NOT_RUNNING|-eq\s+7)\b.*(?:&&|;\s*then)\s*{_
 @cib_rule("agent-told-otherwise", "the agent's own metadata: its parameters", SHOWN_BY_POWER_LOSS)
 def told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A parameter that the agent does not know, or one that it must have."""
-    for script in scripts(config):
+    for script in custom_agents(config):
         for one in (one for one in config.cib.resources if script.runs(one)):
             strange = [name for name in one.parameters if name not in script.parameters and script.parameters
                        and not name.startswith("trace_")]  # every agent can be traced
             missing = [name for name, must in script.parameters.items() if must and name not in one.parameters]
-            places = [one.parameters[name][1] for name in strange] or [one.place, *(
+            places = [one.parameters[name][1] for name in strange] or [one.location, *(
                 place for _, place in list(one.parameters.values())[:1])]
             what = [f"the agent knows no {', '.join(strange)} (but {', '.join(script.parameters)})"] if strange else []
             what += [f"it must be told {', '.join(missing)}, and is not: it does not start"] if missing else []
@@ -39,7 +39,7 @@ def told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @cib_rule("agent-answers-wrong", _OCF_SAYS, SHOWN_BY_REJOIN)
 def answers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What is stopped is called failed by its monitor, or by its stop."""
-    for script in scripts(config):
+    for script in custom_agents(config):
         users = [one.id for one in config.cib.resources if script.runs(one)]
         text = script.file.source.text
         for match in _FUNCTION.finditer(text) if users else ():
@@ -59,7 +59,7 @@ def answers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @cib_rule("unit-not-there", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS)
 def units(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A unit whose file was handed over, and is called otherwise where it is used."""
-    files = {file.base: file for file in config.own
+    files = {file.basename: file for file in config.service_files
              if re.search(r"^\[(Service|Timer|Unit)\]", file.source.text, re.MULTILINE)}
     used = {one.type if "." in one.type else f"{one.type}.service": one for one in config.cib.resources
             if one.kind == "systemd"}
@@ -71,7 +71,7 @@ def units(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for name, one in used.items():
         near = get_close_matches(name, files.keys() - used.keys() - starts.keys(), 1, 0.85) if name not in files else []
         if near:
-            yield diagnostic_at(one.place, message=f"{one.id}: there is no unit {name}, but {near[0]}: it never starts")
+            yield diagnostic_at(one.location, message=f"{one.id}: there is no unit {name}, but {near[0]}: it never starts")
     for name, (timer, place) in starts.items():
         near = get_close_matches(name, files, 1, 0.85) if name not in files else []
         if near:
@@ -82,10 +82,10 @@ def units(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def absent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that nobody runs, beside a resource whose agent is nearly called so."""
     cib = config.cib
-    there = {f"{script.provider}:{script.type}": script for script in scripts(config) if script.provider}
+    there = {f"{script.provider}:{script.type}": script for script in custom_agents(config) if script.provider}
     for one in cib.resources:
         name = f"{one.provider}:{one.type}"
         near = get_close_matches(name, there, 1, 0.85) if one.kind == "ocf" and name not in there else []
         if near and not any(there[near[0]].runs(other) for other in cib.resources):
-            yield diagnostic_at(one.place, message=f"{one.id}: there is no agent ocf:{name}, but ocf:{near[0]} "
+            yield diagnostic_at(one.location, message=f"{one.id}: there is no agent ocf:{name}, but ocf:{near[0]} "
                                      f"({there[near[0]].file.name}): it never starts")

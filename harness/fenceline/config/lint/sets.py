@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import is_true, points
 
 

@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.adopt.agentwords import PARAMETERS
-from fenceline.config.adopt.cibview import Cib
+from fenceline.config.source.agent_parameters import PARAMETERS
+from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import BOOLEANS, Settings
 from fenceline.model.pacemakerwords import META, PROPERTIES, SAID_BY
 
@@ -130,7 +130,7 @@ def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(place, message=f"{name}{word} is {value}, which is none of {', '.join(wanted)}: it is ignored, "
                                      "and the default holds")
     cib = config.cib
-    for one in (one for block in cib.original.all("resources") for one in block.walk()):
+    for one in (one for block in cib.as_written.all("resources") for one in block.walk()):
         # an agent may have a parameter of one word, notify; clones and groups have none
         found = {word: place for word, (_, place) in cib.settings(one, "instance_attributes").items()
                  if word in _KNOWN["meta"] and ("-" in word or one.tag != "primitive")}

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from fenceline.config.adopt.advice import CLUSTER_FILESYSTEMS
-from fenceline.config.adopt.cibview import short_name
+from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
+from fenceline.config.source.cib_view import short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import lines
-from fenceline.config.adopt.original import File, SourceConfig
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.drbd import devices_of
 from fenceline.config.lint.addresses import floating_anywhere
@@ -21,16 +21,16 @@ from fenceline.config.lint.haresources import misspelt
 class Mirror:
     """A resource of DRBD's files, with the common sections that it inherits."""
 
-    file: File
+    file: BlockFile
     block: Directive
-    common: tuple[tuple[File, Directive], ...]
+    common: tuple[tuple[BlockFile, Directive], ...]
 
     @property
     def is_stacked(self) -> bool:
         """Whether it lies on another one, to be copied to a third place."""
         return any(True for _ in self.block.all("stacked-on-top-of"))
 
-    def all(self, sections: tuple[str, ...], *names: str) -> list[tuple[File, Directive]]:
+    def all(self, sections: tuple[str, ...], *names: str) -> list[tuple[BlockFile, Directive]]:
         """What it has of ``names`` in ``sections`` ("": in itself), what it inherits first: the last one counts."""
         own = [self.block]
         if len(list(self.block.all("on", "floating"))) <= 2:  # the one connection that there is
@@ -61,7 +61,7 @@ def mounts(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """(device, its file system, where that is said) of all that is mounted."""
     for one in config.cib.resources if config.cib else ():
         if one.type == "Filesystem":
-            yield one.value("device"), one.value("fstype").lower(), one.parameters.get("device", ("", one.place))[1]
+            yield one.value("device"), one.value("fstype").lower(), one.parameters.get("device", ("", one.location))[1]
     for place, word in _words(config):
         if word.startswith("Filesystem::"):
             _, device, _, fstype, *_ = [*word.split("::"), "", "", ""]
@@ -249,7 +249,7 @@ def durable(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if config.cib and any(one.type == "galera" for one in config.cib.resources):
         # the other nodes have it
         lossy = {word: values for word, values in lossy.items() if not word.startswith("innodb")}
-    for source, number, line in lines(config.own):
+    for source, number, line in numbered_lines(config.service_files):
         match = re.match(r"\s*([\w-]+)\s*=?\s*'?([\w.-]+)'?\s*(#.*)?$", line)
         if re.match(r"\s*skip[-_]innodb[-_]doublewrite\b", line):
             yield diagnostic_at(source.at(number), message="pages are written once: one that was half written when the power went is "

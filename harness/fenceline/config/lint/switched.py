@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.handed import InputFile, lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import InputFile, numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 
 #: Whom a replica is to follow.
@@ -28,11 +28,11 @@ _PORTS = ((r"(?:redis|valkey)-cli\b", r"\s-p\s*(\d+)", r"(?:redis|valkey).*\.con
 def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that are both told to follow the same one, which is one of them."""
     # a pair that is switched has nobody else to follow
-    switched = any(_PROMOTES.search(one.source.text) for one in config.own)
+    switched = any(_PROMOTES.search(one.source.text) for one in config.service_files)
     moved, own = floating_anywhere(config), own_addresses(config)
     told: dict[str, dict[str, str]] = {}
-    for one in (one for one in config.own if one.node):
-        for source, number, line in lines([one]):
+    for one in (one for one in config.service_files if one.node):
+        for source, number, line in numbered_lines([one]):
             if match := _FOLLOWS.search(line):
                 told.setdefault(match[1], {})[one.node] = source.at(number)
     for address, places in told.items():
@@ -45,8 +45,8 @@ def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def without_password(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that the promoted one sends away."""
     if config.cib is None and any(re.search(r"\b(replicaof|slaveof)\s", one.source.text, re.IGNORECASE)
-                                    for one in config.own):
-        for source, number, line in lines(config.own):
+                                    for one in config.service_files):
+        for source, number, line in numbered_lines(config.service_files):
             if re.match(r"requirepass\s", line) and not re.search(r"^masterauth\s", source.text, re.MULTILINE):
                 yield diagnostic_at(source.at(number), message="requirepass without masterauth: replicas are sent away by the "
                                                  "promoted one, and have none of its records")
@@ -54,7 +54,7 @@ def without_password(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 def _listens(config: SourceConfig, files: str, says: str, usual: str) -> tuple[list[InputFile], set[str]]:
     """(the daemon's own files, the ports that they say)."""
-    mine = [one for one in config.own if re.fullmatch(files, one.base)]
+    mine = [one for one in config.service_files if re.fullmatch(files, one.basename)]
     return mine, {port for one in mine for port in re.findall(says, one.source.text, re.MULTILINE)} or {usual}
 
 
@@ -63,7 +63,7 @@ def other_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A check by a database's client on a port that the database has not."""
     for client, asks, files, says, usual in _PORTS if config.cib is None else ():
         mine, ports = _listens(config, files, says, usual)
-        for source, number, line in lines(config.files if mine else ()):
+        for source, number, line in numbered_lines(config.files if mine else ()):
             is_local = line.lstrip()[:1] != "#" and re.search(r"127\.0\.0\.1|localhost|^(?!.*\s-h)", line)
             match = re.search(rf"{client}[^;&|]*?{asks}", line) if is_local else None
             if match and match[1] not in (*ports, *_IN_FRONT):

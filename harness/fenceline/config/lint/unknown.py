@@ -6,12 +6,12 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.advice import ADDRESSES
-from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.cibview import Primitive
+from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
+from fenceline.config.source.typos import intended_name
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.handed import SERVICE, lines
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.input_files import SERVICE_FILE, numbered_lines
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.convert.names import is_address
 from fenceline.config.convert.xmltree import Element
@@ -37,7 +37,7 @@ def constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = (re.match(r"[^:]+:(\d+): ", note) for note in config.unread)
     unread = [lines[int(match[1]) - 1] for match in told if match and int(match[1]) <= len(lines)]
     named: dict[str, list[Element]] = {}
-    for one in (one for block in cib.original.all("constraints") for one in block.children):
+    for one in (one for block in cib.as_written.all("constraints") for one in block.children):
         names = [one.get(word) for word in ("rsc", "with-rsc", "first", "then")]
         for name in dict.fromkeys([*names, *(ref.get("id") for ref in one.walk() if ref.tag == "resource_ref")]):
             if name:
@@ -46,7 +46,7 @@ def constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for name, users in named.items():
         if name in known or any(name in line for line in unread):
             continue
-        near = nearly(name, known)
+        near = intended_name(name, known)
         # where nobody uses the other name, that is the one that is wrong
         places = [cib.at(known[near])] if near and near not in named else []
         yield diagnostic_at(*map(cib.at, users), *places,
@@ -77,9 +77,9 @@ _MUST = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"), "LVM-activat
 def missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent that does not start as it is not told enough, and a template that there is not."""
     cib = config.cib
-    known = [one.get("id") for one in cib.original.walk() if one.tag == "template"]
+    known = [one.get("id") for one in cib.as_written.walk() if one.tag == "template"]
     there = f" (but {', '.join(known)})" if known else ""
-    for one in cib.original.walk():
+    for one in cib.as_written.walk():
         if one.tag == "primitive" and one.get("template") and one.get("template") not in known:
             yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: there is no template {one.get('template')}{there}: it has no "
                                        "agent")
@@ -89,13 +89,13 @@ def missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                  and not _is_told(config, one, name)]
         # a word that is nearly so is told by its own rule
         if names and not set(names) & misspelt(config).keys():
-            yield diagnostic_at(one.place, *(place for _, place in list(one.parameters.values())[:1]),
+            yield diagnostic_at(one.location, *(place for _, place in list(one.parameters.values())[:1]),
                      message=f"{one.id} ({one.agent}) must be told {', '.join(names)}, and is not: it never starts")
 
 
 def _is_told(config: SourceConfig, one: Primitive, name: str) -> bool:
     """Whether ``one`` is told ``name`` by a variable that nobody knows here."""
-    return any(note.startswith(f"{one.place}: ") and re.search(rf" {name}=[^ ]*\$", note)
+    return any(note.startswith(f"{one.location}: ") and re.search(rf" {name}=[^ ]*\$", note)
                for note in config.unread)
 
 
@@ -107,21 +107,21 @@ _FOUR = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
 def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A floating address that no card takes."""
     told = [(one.value("ip"), one.parameters["ip"][1]) for one in (config.cib.resources if config.cib else ())
-            if one.type in ADDRESSES and "ip" in one.parameters]
+            if one.type in ADDRESS_AGENTS and "ip" in one.parameters]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
         told += [(one.get("address"), source.at(one.line)) for one in root.walk() if one.tag == "ip"
                  and one.get("address")]
     for one in config.cib.resources if config.cib else ():
         mask = one.value("cidr_netmask")
-        if one.type in ADDRESSES and ":" not in one.value("ip") and mask.isdigit() and int(mask) > 32:
+        if one.type in ADDRESS_AGENTS and ":" not in one.value("ip") and mask.isdigit() and int(mask) > 32:
             yield diagnostic_at(one.parameters["cidr_netmask"][1], message=f"{one.id}: cidr_netmask {mask} is no mask: it is up to "
                                                              "32: the address never starts")
-        elif one.type in ADDRESSES and ":" not in one.value("ip") and mask.isdigit() and int(mask) < 8:
+        elif one.type in ADDRESS_AGENTS and ":" not in one.value("ip") and mask.isdigit() and int(mask) < 8:
             yield diagnostic_at(one.parameters["cidr_netmask"][1],
                      message=f"{one.id}: cidr_netmask {mask}: no network is so large: the node that has the address takes "
                           "half of the world for its neighbours, and answers nobody there")
-        if one.type in ADDRESSES and "/" in one.value("ip") and "$" not in one.value("ip"):
+        if one.type in ADDRESS_AGENTS and "/" in one.value("ip") and "$" not in one.value("ip"):
             yield diagnostic_at(one.parameters["ip"][1], message=f"{one.id}: ip {one.value('ip')}: the mask has a word of its own "
                                                    "(cidr_netmask): the agent takes it for no address, and never "
                                                    "starts")
@@ -129,7 +129,7 @@ def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if not is_address(text.partition("/")[0]):
             yield diagnostic_at(place, message=f"{text} is no address: it is never there")
     known = {text.partition("/")[0] for text, _ in told}
-    for source, number, line in lines(one for one in config.files if one.kind != SERVICE):
+    for source, number, line in numbered_lines(one for one in config.files if one.kind != SERVICE_FILE):
         for text in _FOUR.findall(line.partition("#")[0]):
             if text not in known and not is_address(text):
                 yield diagnostic_at(source.at(number), message=f"{text} is no address: each number of it is up to 255")
@@ -147,7 +147,7 @@ def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def _masked(config: SourceConfig) -> Iterator[tuple[str, str]]:
     """(a floating address with its mask, its place), but for those of cluster.conf."""
     for one in config.cib.resources if config.cib else ():
-        if one.type in ADDRESSES and "ip" in one.parameters:
+        if one.type in ADDRESS_AGENTS and "ip" in one.parameters:
             yield f"{one.value('ip')}/{one.value('cidr_netmask')}", one.parameters["ip"][1]
     for file in config.keepalived:
         yield from ((address.name, file.at(address)) for block in file.root.all("vrrp_instance")
@@ -187,7 +187,7 @@ def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told += [(one.get("name"), one.get("fstype"), source.at(one.line)) for one in (root.walk() if root else ())
              if one.tag in ("fs", "clusterfs", "netfs")]
     for device, fstype, place in told:
-        near = nearly(fstype, _TYPES) if fstype and fstype not in _TYPES else ""
+        near = intended_name(fstype, _TYPES) if fstype and fstype not in _TYPES else ""
         if near:
             yield diagnostic_at(place, message=f"{device}: there is no file system {fstype}, but {near}: it can't be mounted")
         if fstype in _ON_DISKS and re.match(r"(?!/dev)([\w.-]+:|/)/", device):

@@ -7,14 +7,14 @@ from collections import Counter
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
-from fenceline.config.adopt.original import File, SourceConfig
+from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.convert.blocks import Directive
 
 #: Words of a virtual server that are the same on both directors, and how else they may be called.
 _ALIKE = {"sorry_server": (), "persistence_timeout": (), "lb_algo": ("lvs_sched",), "quorum": ()}
 
 
-def _virtual(config: SourceConfig) -> Iterator[tuple[File, Directive]]:
+def _virtual(config: SourceConfig) -> Iterator[tuple[BlockFile, Directive]]:
     return ((one, server) for one in config.keepalived for server in one.root.all("virtual_server"))
 
 
@@ -109,7 +109,7 @@ def _named(server: Directive) -> tuple[tuple[str, ...], str]:
     return server.words[1:], protocol.value.upper() if protocol else "TCP"
 
 
-def _pools(file: File) -> dict[tuple[tuple[str, ...], str], tuple[str, frozenset[str]]]:
+def _pools(file: BlockFile) -> dict[tuple[tuple[str, ...], str], tuple[str, frozenset[str]]]:
     """{a virtual server and its protocol: where it stands, its real servers}."""
     return {_named(one): (file.at(one), frozenset(" ".join(real.words[1:]) for real in one.all("real_server")))
             for one in file.root.all("virtual_server")}
@@ -127,7 +127,7 @@ def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(*(found[key][0] for key in changed for found in (theirs, mine) if key in found),
                      message=f"virtual_server {', '.join(' '.join(words) for words, _ in changed)}: not the same real "
                           "servers on both directors: after a failover clients are sent elsewhere, or nowhere")
-    seen: dict[tuple[tuple[str, ...], str], tuple[File, Directive]] = {}
+    seen: dict[tuple[tuple[str, ...], str], tuple[BlockFile, Directive]] = {}
     for one, server in _virtual(config):
         first, its = seen.setdefault(_named(server), (one, server))
         for word, others in _ALIKE.items() if first is not one else ():
@@ -143,7 +143,7 @@ def arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Real servers that take the address from the director, or a director that passes nothing on."""
     kinds = {told.value.upper() for _, server in _virtual(config) if (told := server.last("lb_kind", "lvs_method"))}
     wanted = {"arp_ignore": kinds & {"DR", "TUN"}, "arp_announce": kinds & {"DR", "TUN"}, "ip_forward": kinds & {"NAT"}}
-    for one in config.own if kinds else ():
+    for one in config.service_files if kinds else ():
         lines = [(number, match) for number, line in enumerate(one.source.text.splitlines(), 1) if (match := re.match(
             r"\s*net\.ipv4\.(?:conf\.([\w-]+)\.)?(arp_ignore|arp_announce|ip_forward)\s*=\s*(\d)", line))]
         for number, match in lines:

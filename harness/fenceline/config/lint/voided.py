@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.adopt.advice import GUESTS
+from fenceline.config.source.agent_catalog import GUEST_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.scripts import least
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.convert.cibvalues import is_true, seconds
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 from fenceline.config.lint.storage import mirrors
@@ -67,14 +67,14 @@ def values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for name, (wrong, why) in _PROPERTIES.items():
         told = config.option(name)
         if told is not None and re.fullmatch(wrong, told.value.strip().lower()):
-            yield diagnostic_at(told.place, message=f"{name} is {told.value}: {why}")
+            yield diagnostic_at(told.location, message=f"{name} is {told.value}: {why}")
     for one in config.cib.resources:
         for (type_, word), (wrong, why) in _PARAMETERS.items():
             if one.type == type_ and re.fullmatch(wrong, one.value(word).lower()):
                 yield diagnostic_at(one.parameters[word][1], message=f"{one.id}: {word} is {one.value(word)}: {why}")
         for op in one.operations:
-            if op.says_timeout and op.timeout >= _MILLISECONDS and op.timeout % 1000 == 0:
-                yield diagnostic_at(op.place, message=f"{one.id}: the timeout of {op.name} is {op.timeout:g}, and these are seconds: "
+            if op.has_explicit_timeout and op.timeout >= _MILLISECONDS and op.timeout % 1000 == 0:
+                yield diagnostic_at(op.location, message=f"{one.id}: the timeout of {op.name} is {op.timeout:g}, and these are seconds: "
                                         "what hangs is waited for for hours")
     for word, (wrong, why) in _META.items():
         told = {one.meta[word][1]: one.meta[word][0] for one in config.cib.resources if word in one.meta}
@@ -93,7 +93,7 @@ def cut_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = config.option("shutdown-escalation")
     slow = max(((op.timeout, one.id) for one in config.cib.resources for op in one.ops("stop")), default=(0.0, ""))
     if told is not None and 0 < (seconds(told.value) or 0.0) < slow[0]:
-        yield diagnostic_at(told.place, message=f"shutdown-escalation is {told.value}, and {slow[1]} may take {slow[0]:g} s to stop: "
+        yield diagnostic_at(told.location, message=f"shutdown-escalation is {told.value}, and {slow[1]} may take {slow[0]:g} s to stop: "
                                   "Pacemaker ends on that node before, and leaves it running")
 
 
@@ -113,9 +113,9 @@ def gives_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor that has no time to answer."""
     for one in config.cib.resources:
         for op in one.ops("monitor"):
-            if op.says_timeout and 0 < op.timeout <= _LEAST and (one.kind == "systemd" or not least(
+            if op.has_explicit_timeout and 0 < op.timeout <= _LEAST and (one.kind == "systemd" or not minimum_timeout_s(
                     config, one, "monitor")):  # of others the agent's advice holds
-                yield diagnostic_at(op.place, message=f"{one.id}: its monitor has {op.timeout:g} s: on a node that is busy for a "
+                yield diagnostic_at(op.location, message=f"{one.id}: its monitor has {op.timeout:g} s: on a node that is busy for a "
                                         "moment a service that runs is taken for dead")
 
 
@@ -166,12 +166,12 @@ def route(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def migration(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A machine that is to move while it runs, and whose disk can be on one node at a time."""
     for one in config.cib.resources:
-        if one.type not in GUESTS or not is_true(one.meta, "allow-migrate", False):
+        if one.type not in GUEST_AGENTS or not is_true(one.meta, "allow-migrate", False):
             continue
         # not all that is beside it: other guests are, where all nodes have the disk
-        near = {one.unit, *(its for told in config.cib.constraints("rsc_colocation")
-                            for mine, its in config.cib.ties(told) if mine == one.unit)}
-        needed = [other for other in config.cib.resources if other.unit in near and other.cloned is None
+        near = {one.top_level_id, *(its for told in config.cib.constraints("rsc_colocation")
+                            for mine, its in config.cib.dependencies(told) if mine == one.top_level_id)}
+        needed = [other for other in config.cib.resources if other.top_level_id in near and other.clone is None
                   and other.type in ("Filesystem", "LVM", "LVM-activate", "ZFS", "mdraid")]
         if needed:
             yield diagnostic_at(one.meta["allow-migrate"][1],

@@ -11,13 +11,13 @@ _MOVED = {"default-action-timeout": ("op_defaults", "timeout"),
           "default-resource-stickiness": ("rsc_defaults", "resource-stickiness"),
           "is-managed-default": ("rsc_defaults", "is-managed")}
 #: Properties that nothing reads any more; the votes are Corosync's own, and today's schema refuses them here.
-_GONE = ("default-migration-threshold", "default-resource-failure-stickiness", "notification-agent",
+_REMOVED = ("default-migration-threshold", "default-resource-failure-stickiness", "notification-agent",
          "notification-recipient", "expected-quorum-votes")
 _RENAMED = {"transition-idle-timeout": "cluster-delay"}
 _OLD_STACKS = ("heartbeat", "openais", "classic openais", "classic openais (with plugin)", "cman")
 
 
-def modernise(configuration: Element) -> list[tuple[Element, Literal["translated", "left out"], str]]:
+def upgrade_to_pacemaker_2(configuration: Element) -> list[tuple[Element, Literal["translated", "left out"], str]]:
     """Changes ``configuration``; each element keeps its line. Returns what became of the properties that are none any
     more."""
     told: list[tuple[Element, Literal["translated", "left out"], str]] = []
@@ -28,10 +28,10 @@ def modernise(configuration: Element) -> list[tuple[Element, Literal["translated
                 word = pair.get("name").replace("_", "-")
                 if word in _MOVED:
                     section, name = _MOVED[word]
-                    _default(configuration, section, name, pair)
+                    _add_default(configuration, section, name, pair)
                     told.append((pair, "translated", f"{word} is {name} in {section} since Pacemaker 2"))
                     continue
-                if word in _GONE or (word == "cluster-infrastructure" and pair.get("value") in _OLD_STACKS):
+                if word in _REMOVED or (word == "cluster-infrastructure" and pair.get("value") in _OLD_STACKS):
                     told.append((pair, "left out", f"{word}: Pacemaker 2 does not read it"))
                     continue
                 if pair.get("name"):
@@ -49,7 +49,7 @@ def modernise(configuration: Element) -> list[tuple[Element, Literal["translated
     return told
 
 
-def _default(configuration: Element, section: str, name: str, pair: Element) -> None:
+def _add_default(configuration: Element, section: str, name: str, pair: Element) -> None:
     """Puts the value of ``pair`` into ``section``, where nothing says it yet."""
     block = next(configuration.all(section), None)
     if block is None:

@@ -9,8 +9,8 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.oldwords import modernise
+from fenceline.config.source.typos import intended_name
+from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
 from fenceline.config.convert.cibvalues import FALSE, TRUE, Settings, is_true, resolve, seconds, settings
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.source import Source
@@ -18,10 +18,10 @@ from fenceline.config.convert.xmltree import Element
 
 _CLONES = ("clone", "master")
 #: Pacemaker's own time for an operation that says none (s).
-DEFAULT_TIMEOUT = 20.0
+DEFAULT_TIMEOUT_S = 20.0
 
 
-def number(text: str) -> int:
+def natural_number(text: str) -> int:
     """A natural number; 0 where it is none."""
     return int(text) if text.strip().isdigit() else 0
 
@@ -31,25 +31,25 @@ def short_name(node: str) -> str:
     return node.split(".")[0].lower()
 
 
-def copied(element: Element) -> Element:
+def deep_copy(element: Element) -> Element:
     """``element`` with all that is in it, anew."""
     return Element(element.tag, {str(word): str(value) for word, value in element.attributes.items()}, element.line,
-                   [copied(one) for one in element.children])
+                   [deep_copy(one) for one in element.children])
 
 
 @dataclass(frozen=True, slots=True)
-class Op:
+class Operation:
     """An operation. ``timeout`` (s): what holds for it, be it by default; ``says_timeout``: it says so itself."""
 
     name: str
     interval: float
     timeout: float
-    says_timeout: bool
+    has_explicit_timeout: bool
     role: str
     on_fail: str
-    place: str
+    location: str
     #: Where ``on_fail`` is said: in the defaults of all operations, maybe.
-    fails_at: str = ""
+    on_fail_location: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,11 +60,11 @@ class Primitive:
     kind: str
     provider: str
     type: str
-    place: str
+    location: str
     parameters: Settings
     meta: Settings
-    operations: tuple[Op, ...]
-    above: tuple[Element, ...] = ()
+    operations: tuple[Operation, ...]
+    parents: tuple[Element, ...] = ()
     element: Element | None = field(default=None, compare=False)
 
     @property
@@ -73,15 +73,15 @@ class Primitive:
         return ":".join(part for part in (self.kind, self.provider, self.type) if part)
 
     @property
-    def unit(self) -> str:
+    def top_level_id(self) -> str:
         """The id by which constraints know all that it is in."""
-        return self.above[-1].get("id") if self.above else self.id
+        return self.parents[-1].get("id") if self.parents else self.id
 
     def value(self, name: str, otherwise: str = "") -> str:
         """A parameter."""
         return self.parameters.get(name, (otherwise, ""))[0]
 
-    def ops(self, name: str) -> list[Op]:
+    def ops(self, name: str) -> list[Operation]:
         """Its operations called ``name``."""
         return [op for op in self.operations if op.name == name]
 
@@ -91,12 +91,12 @@ class Primitive:
         return (self.provider, self.type) == ("pacemaker", "remote")
 
     @property
-    def cloned(self) -> Element | None:
+    def clone(self) -> Element | None:
         """The clone that it is in."""
-        return next((one for one in self.above if one.tag in _CLONES), None)
+        return next((one for one in self.parents if one.tag in _CLONES), None)
 
 
-def _stops(order: Element, blocks: list[Element]) -> list[bool]:
+def _stop_actions(order: Element, blocks: list[Element]) -> list[bool]:
     """For each end of an order, or of its sets, whether it is about stopping; empty where none is."""
     told = [block.get("action") for block in blocks] or [
         order.get("first-action"), order.get("then-action") or order.get("first-action")]
@@ -104,13 +104,13 @@ def _stops(order: Element, blocks: list[Element]) -> list[bool]:
     return found if any(found) else []
 
 
-def _take_as_meant(root: Element) -> None:
+def _correct_misspelled_references(root: Element) -> None:
     """Gives constraints that name a resource which there is not the one that is nearly called so: that the name is
     wrong is said once, and not again by all that does not hold for that."""
     known = {one.get("id") for block in root.all("resources", "tags") for one in block.walk()} - {""}
     for one in (one for block in root.all("constraints") for outer in block.children for one in outer.walk()):
         for word in ("id",) if one.tag == "resource_ref" else ("rsc", "with-rsc", "first", "then"):
-            near = nearly(name, known) if (name := one.get(word)) and name not in known else ""
+            near = intended_name(name, known) if (name := one.get(word)) and name not in known else ""
             if near:
                 one.attributes[word] = near
 
@@ -120,12 +120,12 @@ class Cib:
 
     def __init__(self, source: Source, configuration: Element, by_pcs: bool = False) -> None:
         self.source, self.by_pcs = source, by_pcs
-        self.original = copied(configuration)
-        self.outdated = modernise(self.original)
+        self.as_written = deep_copy(configuration)
+        self.obsolete_properties = upgrade_to_pacemaker_2(self.as_written)
         self._draft = Draft("x", "x")  # takes notes that nobody reads: the topology's importer makes them again
-        self.root = copied(self.original)
+        self.root = deep_copy(self.as_written)
         resolve(self._draft, source, self.root)
-        _take_as_meant(self.root)
+        _correct_misspelled_references(self.root)
 
     def at(self, element: Element) -> str:
         """Its place."""
@@ -174,9 +174,9 @@ class Cib:
         return {one.get("uname"): one for one in self._section("nodes")
                 if one.tag == "node" and one.get("type") not in ("remote", "ping") and one.get("uname")}
 
-    def name_nodes(self, names: Mapping[str, int]) -> None:
+    def set_nodes(self, names: Mapping[str, int]) -> None:
         """Says who the members are, {name: line}, where it does not."""
-        for root in (self.original, self.root):
+        for root in (self.as_written, self.root):
             block = Element("nodes", {}, 1, [Element("node", {"id": str(number), "uname": name}, line or 1)
                                              for number, (name, line) in enumerate(names.items(), 1)])
             root.children = [block, *(one for one in root.children if one.tag != "nodes")]
@@ -207,11 +207,11 @@ class Cib:
         return [one for one in self.primitives if one.kind not in ("stonith", "")]
 
     @functools.cached_property
-    def units(self) -> dict[str, list[Primitive]]:
+    def primitives_in(self) -> dict[str, list[Primitive]]:
         """{id: the primitives in it}, of every group, clone and primitive."""
         found: dict[str, list[Primitive]] = {}
         for one in self.resources:
-            for name in (one.id, *(outer.get("id") for outer in one.above)):
+            for name in (one.id, *(outer.get("id") for outer in one.parents)):
                 found.setdefault(name, []).append(one)
         return found
 
@@ -238,41 +238,41 @@ class Cib:
         """{tag: what it stands for}."""
         return {one.get("id"): [ref.get("id") for ref in one.all("obj_ref")] for one in self._section("tags")}
 
-    def located(self, constraint: Element) -> set[str]:
+    def location_targets(self, constraint: Element) -> set[str]:
         """The ids of what a location is about, be it by name, in sets, by a pattern or a tag."""
         named = [constraint.get("rsc"), *(ref.get("id") for block in constraint.all("resource_set")
                                           for ref in block.all("resource_ref"))]
         if pattern := constraint.get("rsc-pattern"):
             with contextlib.suppress(re.error):  # Pacemaker ignores it, too
-                named += [name for name in (*self.units, *(one.id for one in self.devices))
+                named += [name for name in (*self.primitives_in, *(one.id for one in self.devices))
                           if re.search(pattern, name)]
         return {part for name in named if name for part in self.tags.get(name, [name])}
 
     @functools.cached_property
-    def tied(self) -> frozenset[str]:
+    def constrained_ids(self) -> frozenset[str]:
         """The units that some colocation or order names."""
-        return frozenset(name for one in self.constraints("rsc_colocation", "rsc_order") for pair in self.ties(one)
+        return frozenset(name for one in self.constraints("rsc_colocation", "rsc_order") for pair in self.dependencies(one)
                          for name in pair)
 
-    def ties(self, constraint: Element) -> Iterator[tuple[str, str]]:
+    def dependencies(self, constraint: Element) -> Iterator[tuple[str, str]]:
         """(the unit, the unit that it is with, or after) of a colocation or an order, those of its sets, too."""
         words = ("then", "first") if constraint.tag == "rsc_order" else ("rsc", "with-rsc")
         blocks = list(constraint.all("resource_set"))
-        if constraint.tag == "rsc_order" and (stops := _stops(constraint, blocks)):
+        if constraint.tag == "rsc_order" and (stops := _stop_actions(constraint, blocks)):
             # who stops first starts last, unless that is all that is said
             if all(stops) and is_true({"symmetrical": (constraint.get("symmetrical"), "")}, "symmetrical", True):
-                around = copied(constraint)
+                around = deep_copy(constraint)
                 around.attributes |= {"first-action": "", "then-action": ""}
                 for one in around.all("resource_set"):
                     one.attributes["action"] = ""
-                yield from ((first, then) for then, first in self.ties(around))
+                yield from ((first, then) for then, first in self.dependencies(around))
             return
         if not blocks:
             one, other = (self.tags.get(constraint.get(word), [constraint.get(word)]) for word in words)
-            yield from ((self.unit_of(mine), self.unit_of(its)) for mine in one for its in other)
+            yield from ((self.top_level_id_of(mine), self.top_level_id_of(its)) for mine in one for its in other)
         before: list[str] = []
         for block in blocks:
-            names = [self.unit_of(part) for ref in block.all("resource_ref")
+            names = [self.top_level_id_of(part) for ref in block.all("resource_ref")
                      for part in self.tags.get(ref.get("id"), [ref.get("id")])]
             if block.get("sequential", "true").lower() in TRUE:
                 yield from zip(names[1:], names, strict=False)
@@ -283,10 +283,10 @@ class Cib:
                         for mine in names for its in before)
             before = names
 
-    def unit_of(self, name: str) -> str:
+    def top_level_id_of(self, name: str) -> str:
         """The outermost thing that ``name``, of a constraint, is in."""
-        inside = self.units.get(name)
-        return inside[0].unit if inside else name
+        inside = self.primitives_in.get(name)
+        return inside[0].top_level_id if inside else name
 
     def _walk(self, elements: list[Element], above: tuple[Element, ...]) -> Iterator[tuple[Element,
                                                                                           tuple[Element, ...]]]:
@@ -304,7 +304,7 @@ class Cib:
                          self.settings(one, "instance_attributes"), {**self.defaults, **meta},
                          tuple(self._operations(one)), above, one)
 
-    def _operations(self, one: Element) -> Iterator[Op]:
+    def _operations(self, one: Element) -> Iterator[Operation]:
         usual = seconds(self.op_defaults.get("timeout", ("", ""))[0])
         for op in (op for block in one.all("operations") for op in block.all("op")):
             if op.get("enabled").lower() in FALSE:
@@ -314,7 +314,7 @@ class Cib:
             timeout = seconds(own.get("timeout", ""))
             fails, fails_at = self.op_defaults.get("on-fail", ("", "")) if "on-fail" not in own else (
                 own["on-fail"], self.at(op))
-            yield Op(op.get("name"), seconds(own.get("interval", "0")) or 0.0,
-                     timeout if timeout is not None else usual if usual is not None else DEFAULT_TIMEOUT,
+            yield Operation(op.get("name"), seconds(own.get("interval", "0")) or 0.0,
+                     timeout if timeout is not None else usual if usual is not None else DEFAULT_TIMEOUT_S,
                      timeout is not None, own.get("role", ""),
                      fails.lower(), self.at(op), fails_at)

@@ -26,18 +26,18 @@ from fenceline.core.masking import one_line
 from fenceline.core.paths import UnsafePathError, confined
 
 #: What of a report is of the cluster; the rest is logs and the like.
-_OF_A_REPORT = re.compile(r"(^|/)(cib\.xml|corosync\.conf|cluster\.conf|keepalived\.conf|ha\.cf|haresources|authkeys|"
+_CLUSTER_FILE = re.compile(r"(^|/)(cib\.xml|corosync\.conf|cluster\.conf|keepalived\.conf|ha\.cf|haresources|authkeys|"
                           r"drbd\.conf|drbd\.d/[^/]+\.(res|conf)|booth/[^/]+\.conf|sbd(\.txt)?|crm_configure_show|pcs_config|"
                           r"ha\.txt|drbd\.txt)$")
 #: What stands in a sosreport, a crm report, what supportconfig made.
-_REPORTS = ("sos_commands", "analysis.txt", "sysinfo.txt", "basic-environment.txt")
+_REPORT_MARKERS = ("sos_commands", "analysis.txt", "sysinfo.txt", "basic-environment.txt")
 #: supportconfig's line before each part, and what is below it: the path of a file, or a command.
-_PART = re.compile(r"^#==\[ [\w -]+ \]=+#\n#\s*(.*)\n", re.MULTILINE)
-_PRINTED = {r"cibadmin -Q": "cib.xml", r"crm configure show": "crm.txt", r"sbd .*dump": "sbd-dump.txt"}
+_SUPPORTCONFIG_HEADER = re.compile(r"^#==\[ [\w -]+ \]=+#\n#\s*(.*)\n", re.MULTILINE)
+_COMMAND_OUTPUT_NAMES = {r"cibadmin -Q": "cib.xml", r"crm configure show": "crm.txt", r"sbd .*dump": "sbd-dump.txt"}
 #: What somebody pasted into one text: the blocks of corosync.conf, and what tells the resources.
-_BLOCK = re.compile(r"^(totem|nodelist|quorum|logging|service|aisexec)\s*\{.*?^\}", re.MULTILINE | re.DOTALL)
-_RESOURCES = re.compile(r"^\s*(primitive|group|property|pcs (resource|property))\s", re.MULTILINE)
-_DOCUMENT = re.compile(r"^<(\?xml|cib|cluster)\b.*</(cib|cluster)>", re.MULTILINE | re.DOTALL)
+_COROSYNC_BLOCK = re.compile(r"^(totem|nodelist|quorum|logging|service|aisexec)\s*\{.*?^\}", re.MULTILINE | re.DOTALL)
+_RESOURCE_STATEMENT = re.compile(r"^\s*(primitive|group|property|pcs (resource|property))\s", re.MULTILINE)
+_XML_DOCUMENT = re.compile(r"^<(\?xml|cib|cluster)\b.*</(cib|cluster)>", re.MULTILINE | re.DOTALL)
 _LOG = re.compile(r"(\blog|messages|journal)[^/]*$")
 #: Limits for all paths of one command together. A sosreport has tens of thousands of entries, most of them logs.
 _MAX_ENTRIES, _MAX_UNPACKED_BYTES, _MAX_KEPT_BYTES, _MAX_NESTING = 200_000, 2048 * MIB, 32 * MIB, 3
@@ -69,7 +69,7 @@ class _Member:
         return any(part == "__MACOSX" or (part.startswith(".") and part != "..") for part in self.path.parts)
 
 
-def sources_at(paths: Sequence[str]) -> list[Source]:
+def read_sources(paths: Sequence[str]) -> list[Source]:
     """Return the texts at ``paths``; of a report, only those of the cluster.
 
     Raises:
@@ -84,7 +84,7 @@ def sources_at(paths: Sequence[str]) -> list[Source]:
     return [source for path in paths for source in reader.read(path)]
 
 
-class _Metered:
+class _MeteredStream:
     """The unpacked stream of a tar archive. tarfile itself reads headers of any size, and skips any distance."""
 
     def __init__(self, stream: IO[bytes], unpacked: Allowance, name: str) -> None:
@@ -125,20 +125,20 @@ class _Reader:
         """Return the texts at ``path``, which the user named."""
         try:
             if Path(path).is_dir():
-                return list(self._chosen(list(self._in_folder(Path(path))), 0))
+                return list(self._read_members(list(self._folder_members(Path(path))), 0))
             with _open_regular(path) as file:
                 is_packed = _is_packed(path, file.read(_HEAD_BYTES))
                 file.seek(0)
                 if is_packed:
-                    return list(self._in_archive(path, file, 1))
-                found = list(self._texts(path, file.read(MAX_FILE_BYTES + 1)))
+                    return list(self._read_archive(path, file, 1))
+                found = list(self._decode(path, file.read(MAX_FILE_BYTES + 1)))
         except OSError as error:
             raise FencelineError(f"{error.filename or path}: {error.strerror}") from error
         if not found:
             raise FencelineError(f"{path}: supportconfig wrote it, and no file of a cluster is in it: give its ha.txt")
         return found
 
-    def _in_folder(self, folder: Path) -> Iterator[_Member]:
+    def _folder_members(self, folder: Path) -> Iterator[_Member]:
         paths = []
         for parent, folders, files in os.walk(folder):  # it does not follow links to folders
             self._entries.spend(len(folders) + len(files), str(folder))
@@ -152,7 +152,7 @@ class _Reader:
                 content = _LINK
             yield _Member(path.as_posix(), relative, _LINK if content == _SPECIAL and path.is_symlink() else content)
 
-    def _in_archive(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
+    def _read_archive(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
         if depth > _MAX_NESTING:
             raise InputLimitError(f"{name}: archives are nested more than {_MAX_NESTING} deep: unpack it yourself")
         magic = file.read(8)
@@ -161,26 +161,26 @@ class _Reader:
             if magic.startswith(b"PK\3\4"):
                 with zipfile.ZipFile(file) as archive:
                     self._entries.spend(len(archive.infolist()), name)
-                    yield from self._chosen([
+                    yield from self._read_members([
                         _Member(entry.filename, PurePosixPath(entry.filename),
                                 _LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry))
                         for entry in archive.infolist() if not entry.filename.endswith("/")], depth)
                 return
             stream = next((opener(file) for start, opener in _COMPRESSED if magic.startswith(start)), file)
             try:
-                tar = tarfile.open(fileobj=_Metered(stream, self._unpacked, name), mode="r:")  # noqa: SIM115
+                tar = tarfile.open(fileobj=_MeteredStream(stream, self._unpacked, name), mode="r:")  # noqa: SIM115
             except tarfile.ReadError:
                 if stream is file:
                     raise
                 stream.seek(0)
-                yield from self._texts(name.rpartition(".")[0] or name, stream.read(MAX_FILE_BYTES + 1))
+                yield from self._decode(name.rpartition(".")[0] or name, stream.read(MAX_FILE_BYTES + 1))
                 return
-            yield from self._chosen(list(self._in_tar(name, tar)), depth)
+            yield from self._read_members(list(self._tar_members(name, tar)), depth)
         except (OSError, tarfile.TarError, EOFError, zipfile.BadZipFile, lzma.LZMAError, zlib.error, RuntimeError,
                 ValueError) as error:
             raise FencelineError(f"{name}: the archive can't be read: {error}") from error
 
-    def _in_tar(self, name: str, tar: tarfile.TarFile) -> Iterator[_Member]:
+    def _tar_members(self, name: str, tar: tarfile.TarFile) -> Iterator[_Member]:
         for entry in tar:
             self._entries.spend(1, name)
             if not entry.isdir():
@@ -188,11 +188,11 @@ class _Reader:
                 yield _Member(entry.name, PurePosixPath(entry.name),
                               partial(tar.extractfile, entry) if entry.isfile() else why)
 
-    def _chosen(self, members: Sequence[_Member], depth: int) -> Iterator[Source]:
+    def _read_members(self, members: Sequence[_Member], depth: int) -> Iterator[Source]:
         """The texts of ``members``: of a report those of the cluster, else all."""
-        is_report = any(set(_REPORTS) & set(PurePosixPath(member.name).parts) for member in members)
+        is_report = any(set(_REPORT_MARKERS) & set(PurePosixPath(member.name).parts) for member in members)
         for member in members:
-            if member.is_hidden or (is_report and not _OF_A_REPORT.search(member.name)):
+            if member.is_hidden or (is_report and not _CLUSTER_FILE.search(member.name)):
                 continue
             name = one_line(member.name)
             self._files.spend(1, name)
@@ -200,9 +200,9 @@ class _Reader:
                 yield NoText(name, "", member.content)
                 continue
             with member.content() as file:
-                yield from self._of_file(name, file, depth)
+                yield from self._read_file(name, file, depth)
 
-    def _of_file(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
+    def _read_file(self, name: str, file: IO[bytes], depth: int) -> Iterator[Source]:
         head = file.read(_HEAD_BYTES)
         if _is_packed(name, head):
             if depth == 0:  # a file on disk can be read in place
@@ -211,7 +211,7 @@ class _Reader:
                 raw = head + file.read(_MAX_KEPT_BYTES)
                 self._kept.spend(len(raw), name)
                 file = io.BytesIO(raw)
-            yield from self._in_archive(name, file, depth + 1)
+            yield from self._read_archive(name, file, depth + 1)
         elif (b"\0" in head and head[:2] not in WIDE) or head.startswith(b"%PDF"):
             yield NoText(name, "")
         else:
@@ -219,12 +219,12 @@ class _Reader:
             if len(raw) > MAX_FILE_BYTES and _LOG.search(name):
                 yield NoText(name, "", f"a log of more than {MAX_FILE_BYTES // MIB} MiB")
             else:
-                yield from self._texts(name, raw)
+                yield from self._decode(name, raw)
 
-    def _texts(self, name: str, raw: bytes) -> Iterator[Source]:
+    def _decode(self, name: str, raw: bytes) -> Iterator[Source]:
         source = source_of(one_line(name), raw)
         self._kept.spend(len(raw), source.name)
-        for index, part in enumerate(_parts(source)):
+        for index, part in enumerate(_split_source(source)):
             self._files.spend(min(index, 1), source.name)
             yield replace(part, name=one_line(part.name))
 
@@ -241,16 +241,16 @@ def _is_packed(name: str, head: bytes) -> bool:
             or (head.startswith(b"PK\3\4") and name.lower().endswith(".zip")))
 
 
-def _parts(source: Source) -> Iterator[Source]:
+def _split_source(source: Source) -> Iterator[Source]:
     """``source``, or what of a cluster is in it: where supportconfig wrote it, or somebody all into one text."""
-    found = list(_PART.finditer(source.text))
+    found = list(_SUPPORTCONFIG_HEADER.finditer(source.text))
     if not found:
-        yield from _apart(replace(source, text=_bare(source.text)))
+        yield from _split_pasted_text(replace(source, text=_strip_quoting(source.text)))
         return
     told: dict[str, str] = {}
     for match, following in zip(found, [*found[1:], None], strict=True):
-        name = match[1].strip() if _OF_A_REPORT.search(match[1].strip()) else next(
-            (name for words, name in _PRINTED.items() if re.search(words, match[1])), "")
+        name = match[1].strip() if _CLUSTER_FILE.search(match[1].strip()) else next(
+            (name for words, name in _COMMAND_OUTPUT_NAMES.items() if re.search(words, match[1])), "")
         text = source.text[match.end():following.start() if following else len(source.text)]
         if name and text.strip():
             told.setdefault(name.lstrip("/"), text)
@@ -260,7 +260,7 @@ def _parts(source: Source) -> Iterator[Source]:
         yield Source(f"{source.name}/{name}", text)
 
 
-def _bare(text: str) -> str:
+def _strip_quoting(text: str) -> str:
     """``text`` without what was around it where it was copied from: a mail's marks, numbers of lines, the session that
     printed an XML document. Each line stays where it was."""
     lines = text.splitlines()
@@ -268,15 +268,15 @@ def _bare(text: str) -> str:
         return "".join(f"{line[1:].removeprefix(' ')}\n" for line in lines)
     if len(lines) > 2 and all(re.match(rf"\s*{number}[\t ]", line) for number, line in enumerate(lines, 1)):
         return "".join(re.sub(r"^ *[0-9]+(\t|  |$)", "", line) + "\n" for line in lines)
-    document = None if text.lstrip()[:1] == "<" or text.startswith("#!") else _DOCUMENT.search(text)
+    document = None if text.lstrip()[:1] == "<" or text.startswith("#!") else _XML_DOCUMENT.search(text)
     return "\n" * text[:document.start()].count("\n") + document[0] + "\n" if document else text
 
 
-def _apart(source: Source) -> Iterator[Source]:
+def _split_pasted_text(source: Source) -> Iterator[Source]:
     """``source``, or its corosync.conf and what else is in it, each line where it was."""
-    blocks = [] if source.text.startswith("#!") or "<<" in source.text else list(_BLOCK.finditer(source.text))
-    rest = _BLOCK.sub(_blank, source.text)
-    if not blocks or not _RESOURCES.search(rest):
+    blocks = [] if source.text.startswith("#!") or "<<" in source.text else list(_COROSYNC_BLOCK.finditer(source.text))
+    rest = _COROSYNC_BLOCK.sub(_blank, source.text)
+    if not blocks or not _RESOURCE_STATEMENT.search(rest):
         yield source
         return
     lines = source.text.splitlines()

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fenceline.config.adopt.handed import SERVICE, InputFile
+from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 from fenceline.config.convert.keepalivedtext import with_included
 from fenceline.config.convert.kinds import is_script
 from fenceline.config.convert.source import joined
@@ -15,7 +15,7 @@ from fenceline.config.convert.written import CIB
 from fenceline.config.convert.xmltree import parse_xml
 
 
-def newest(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str, str]]]:
+def select_files(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str, str]]]:
     """(``given`` without those that say the same in an older, or another, way, [(one of these, why nobody reads it)]):
     of several CIBs the newest, of a CIB and the crm text or pcs commands of it the CIB. Several files of text are one,
     and those that keepalived includes are in the one that does."""
@@ -23,7 +23,7 @@ def newest(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str,
         head = one.source.text[:4000]
         told = (re.search(rf'\b{word}="(\d+)"', head) for word in ("admin_epoch", "epoch", "num_updates"))
         return tuple(int(match[1]) if match else 0 for match in told)
-    files, left = _without_helpers(given), []
+    files, left = _reclassify_helper_scripts(given), []
     whole = sorted((one for one in files if one.kind == "cib"), key=version)
     if whole:
         names = set(re.findall(r'<node\b[^>]*\buname="([^"]+)"', whole[-1].source.text))
@@ -32,13 +32,13 @@ def newest(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str,
         left += [(one.name, f"{whole[-1].name} says it, " + (
             "and is newer" if one.kind == "cib" else "as the cluster has it now")) for one in same]
         files = [one for one in files if not any(one is other for other in same)]
-    files = _newest_of_cman(files, left)
+    files = _keep_newest_cluster_conf(files, left)
     directors = [one for one in files if one.kind == "keepalived.conf"]
     whole = {one.name: one for one in with_included([one.source for one in directors])}
     files = [replace(one, source=whole[one.name]) if one in directors else one for one in files
              if one not in directors or one.name in whole]
     of_shell = [one.source for one in files if one.kind in ("crm", "pcs")]
-    scripts, read_by = with_sourced(of_shell, [one.source for one in files if one.kind == SERVICE])
+    scripts, read_by = with_sourced(of_shell, [one.source for one in files if one.kind == SERVICE_FILE])
     whole = {one.name: one for one in scripts}
     files = [replace(one, source=whole.get(one.name, one.source)) for one in files if one.name not in read_by]
     left += [(name, f"{by} reads it") for name, by in read_by.items()]
@@ -51,32 +51,32 @@ def newest(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str,
 
 
 #: What a script says to crm or pcs that is part of a configuration; all else is about what runs.
-_TELLS = re.compile(
+_CONFIGURING_COMMAND = re.compile(
     r"\b(primitive|rsc_template|modgroup|clone|promotable|ms|master|colocation|order|location|constraint|rsc_defaults|"
     r"op_defaults|defaults|fencing_topology|stonith|setup|rsc_ticket|alert|create|update|load|"
     r"group\s+(?!list)|property\s+(set\s+)?(?!(--\S+\s+)*(maintenance-mode|stop-all-resources)\b)\w)|<<", re.MULTILINE)
 
 
 #: The path of a file as its first line.
-_WHERE = re.compile(r"(#!.*\n)?\s*#\s*/\w\S*/\S")
+_PATH_COMMENT = re.compile(r"(#!.*\n)?\s*#\s*/\w\S*/\S")
 
 
-def _without_helpers(given: Sequence[InputFile]) -> list[InputFile]:
+def _reclassify_helper_scripts(given: Sequence[InputFile]) -> list[InputFile]:
     """``given``, of which scripts that only stop, move and start what another file says the cluster runs (for a backup,
     an update, a power cut) are a service's own, as any other script."""
     of_cluster = [one for one in given if one.kind in CIB]
     helpers = [one for one in of_cluster if one.kind in ("crm", "pcs") and is_script(one.source)
-               and not _TELLS.search(re.sub(r"^\s*#.*", "", one.source.text, flags=re.MULTILINE))]
+               and not _CONFIGURING_COMMAND.search(re.sub(r"^\s*#.*", "", one.source.text, flags=re.MULTILINE))]
     rest = [one for one in of_cluster if one not in helpers]
 
     def is_helper(one: InputFile) -> bool:
         # what stands in a second script of the same tool may be the end of the first, unless it says where it lies
-        return one in helpers and (bool(_WHERE.match(one.source.text)) or any(
+        return one in helpers and (bool(_PATH_COMMENT.match(one.source.text)) or any(
             other.kind != one.kind or (one.kind == "crm" and not is_script(other.source)) for other in rest))
-    return [replace(one, kind=SERVICE) if rest and is_helper(one) else one for one in given]
+    return [replace(one, kind=SERVICE_FILE) if rest and is_helper(one) else one for one in given]
 
 
-def _newest_of_cman(files: list[InputFile], left: list[tuple[str, str]]) -> list[InputFile]:
+def _keep_newest_cluster_conf(files: list[InputFile], left: list[tuple[str, str]]) -> list[InputFile]:
     """``files`` with the newest of several nodes' cluster.conf; those of two clusters stay."""
     told = [(one, parse_xml(one.source)) for one in files if one.kind == "cluster.conf"]
     if len({root.get("name") for _, root in told}) != 1:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.unpacked import NoText, sources_at
+from fenceline.config.source.archives import NoText, read_sources
 from fenceline.config.convert.kinds import UnrecognisedError, file_kinds, is_its_own, kind_of
 from fenceline.config.convert.pages import with_shown
 from fenceline.config.convert.source import Source, Spliced
@@ -17,13 +17,13 @@ from fenceline.core.errors import FencelineError
 
 _SBD_DUMP = re.compile(r"^==\s*Dumping header on disk ", re.MULTILINE)
 _SBD_SETTINGS = re.compile(r"^\s*SBD_[A-Z_]+=", re.MULTILINE)
-_ON_NODE = re.compile(r"(/(?:etc|usr|var|srv|opt|lib)/[\w./@-]+)")
+_PATH_ON_NODE = re.compile(r"(/(?:etc|usr|var|srv|opt|lib)/[\w./@-]+)")
 _SOSREPORT = re.compile(r"sosreport-([A-Za-z][\w-]*?)(?:-\d.*)?$")
 
 #: How a configuration of Pacemaker is got.
-CIB_WANTED = ("the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml of a stopped one), "
+HOW_TO_GET_CIB = ("the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml of a stopped one), "
               "or crm configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)")
-SBD_DUMP, SBD_SETTINGS, SERVICE = "sbd dump", "sbd settings", "service's own"
+SBD_DUMP, SBD_SETTINGS, SERVICE_FILE = "sbd dump", "sbd settings", "service's own"
 NO_TEXT = "no text"
 
 
@@ -42,54 +42,54 @@ class InputFile:
         return self.source.name
 
     @property
-    def base(self) -> str:
+    def basename(self) -> str:
         """Its name without its folders."""
         return PurePosixPath(self.source.name).name
 
     @property
-    def on_node(self) -> str | None:
+    def path_on_node(self) -> str | None:
         """The path on a node that its first lines say it has; None where they don't."""
         for line in self.source.text.splitlines()[:3]:
-            if line.lstrip()[:1] in ("#", "!", ";") and (match := _ON_NODE.search(line)):
+            if line.lstrip()[:1] in ("#", "!", ";") and (match := _PATH_ON_NODE.search(line)):
                 return match[1].rstrip(".,:")
         return None
 
 
-def lines(files: Iterable[InputFile]) -> Iterator[tuple[Source, int, str]]:
+def numbered_lines(files: Iterable[InputFile]) -> Iterator[tuple[Source, int, str]]:
     """(file, line number, text) of every line; a file that several read is there once."""
     for source in {id(one.source): one.source for one in files}.values():
         yield from ((source, number, text) for number, text in enumerate(source.text.splitlines(), 1))
 
 
-def hand_over(paths: Sequence[str]) -> list[InputFile]:
+def read_input_files(paths: Sequence[str]) -> list[InputFile]:
     """All files of ``paths``, each with its kind. Names in messages are relative to the folder that they are all in.
 
     Raises:
         FencelineError: one can't be read, is a template or no text; none is of a cluster.
     """
-    return of_unpacked(sources_at(paths), paths)
+    return classify_unpacked(read_sources(paths), paths)
 
 
-def of_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[InputFile]:
-    """``hand_over`` for the ``sources`` that were already read from ``paths``."""
+def classify_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[InputFile]:
+    """``read_input_files`` for the ``sources`` that were already read from ``paths``."""
     if not sources:
         raise FencelineError(f"there is no file in {', '.join(paths)}")
-    return of_sources(_renamed(sources))
+    return classify_sources(_with_short_names(sources))
 
 
-def only_there(names: Sequence[str]) -> str:
+def missing_services_message(names: Sequence[str]) -> str:
     """How files are refused that do not say what the cluster runs."""
     told = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
-    return (f"there is only {told}: what the cluster runs, and how it is told, is missing. Give {CIB_WANTED}; or ha.cf "
+    return (f"there is only {told}: what the cluster runs, and how it is told, is missing. Give {HOW_TO_GET_CIB}; or ha.cf "
             "and haresources; or keepalived.conf of each director; or cluster.conf")
 
 
-def not_read(sources: Iterable[Source]) -> list[str]:
+def unread_messages(sources: Iterable[Source]) -> list[str]:
     """Return a message for each entry that was not read, since the user may have counted on it."""
     return [f"{source.name}: not read: {source.why}" for source in sources if isinstance(source, NoText)]
 
 
-def of_sources(sources: Sequence[Source]) -> list[InputFile]:
+def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
     """``sources``, each with its kind; a copy of another is left away.
 
     Raises:
@@ -100,9 +100,9 @@ def of_sources(sources: Sequence[Source]) -> list[InputFile]:
         if isinstance(source, NoText):
             given.append((source, NO_TEXT))
             continue
-        kind = SERVICE
+        kind = SERVICE_FILE
         try:
-            kind = _kind(source)
+            kind = _detect_kind(source)
         except FencelineError as error:
             if "it is a template" in error.message or (source.text.lstrip().startswith("<")
                                                and not isinstance(error, UnrecognisedError)):
@@ -114,8 +114,8 @@ def of_sources(sources: Sequence[Source]) -> list[InputFile]:
         names = [source.name for source, _ in given]
         is_of_a_service = failed is not None and " is not recognised;" in failed.message and all(
             name.endswith((".cfg", ".cnf", ".conf")) for name in names)
-        error = failed if failed and not is_of_a_service else FencelineError(only_there(names))
-        if unread := not_read(sources):
+        error = failed if failed and not is_of_a_service else FencelineError(missing_services_message(names))
+        if unread := unread_messages(sources):
             raise FencelineError("\n  ".join((error.message, *unread)), error.detail)
         raise error
     found: list[InputFile] = []
@@ -123,11 +123,11 @@ def of_sources(sources: Sequence[Source]) -> list[InputFile]:
         is_copy = kind in (*CIB, "corosync.conf") and any(one.kind == kind and one.source.text == source.text
                                                           for one in found)
         if not is_copy:
-            found.append(InputFile(source, kind, _node(source, kind, given)))
+            found.append(InputFile(source, kind, _node_from_folder(source, kind, given)))
     return found
 
 
-def _kind(source: Source) -> str:
+def _detect_kind(source: Source) -> str:
     if isinstance(source, Spliced) and source.unknown:  # half a file would have findings that the whole has not
         number, name = source.unknown[0]
         raise UnrecognisedError(source.name, f"written with what only the machine knows, {source.at(number)}: ${name}",
@@ -137,10 +137,10 @@ def _kind(source: Source) -> str:
     if _SBD_SETTINGS.search(source.text):
         return SBD_SETTINGS
     kind = kind_of(source)
-    return kind.name if is_its_own(source, kind) else SERVICE
+    return kind.name if is_its_own(source, kind) else SERVICE_FILE
 
 
-def _node(source: Source, kind: str, given: Sequence[tuple[Source, str]]) -> str | None:
+def _node_from_folder(source: Source, kind: str, given: Sequence[tuple[Source, str]]) -> str | None:
     """The name of the folder in which the file's path and that of another one of the same name part."""
     path = PurePosixPath(source.name)
     twins = [PurePosixPath(one.name).parts for one, other in given
@@ -152,7 +152,7 @@ def _node(source: Source, kind: str, given: Sequence[tuple[Source, str]]) -> str
     return None
 
 
-def _renamed(sources: Sequence[Source]) -> list[Source]:
+def _with_short_names(sources: Sequence[Source]) -> list[Source]:
     """``sources`` called by what is different in their paths, and by nothing that leads out of the folder that they are
     written into; what is there twice is there once."""
     parts = [PurePosixPath(one.name).parts for one in sources]

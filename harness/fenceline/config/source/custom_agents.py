@@ -8,20 +8,20 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from fenceline.config.adopt.cibview import Primitive
-from fenceline.config.adopt.handed import InputFile
-from fenceline.config.adopt.original import SourceConfig
+from fenceline.config.source.cib_view import Primitive
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.advised import advised
 from fenceline.config.convert.cibvalues import seconds
 
 _OCF = re.compile(r"resource\.d/([\w.-]+)/([\w.-]+)")
 _TAG = re.compile(r"<(parameter|action)\s([^>]*)>")
-_WORD = re.compile(r"""([\w-]+)\s*=\s*\\?["']([^"'\\]*)""")
-_TIMES = {"start": ("TimeoutStartSec", "TimeoutSec"), "stop": ("TimeoutStopSec", "TimeoutSec")}
+_ATTRIBUTE = re.compile(r"""([\w-]+)\s*=\s*\\?["']([^"'\\]*)""")
+_UNIT_TIMEOUT_KEYS = {"start": ("TimeoutStartSec", "TimeoutSec"), "stop": ("TimeoutStopSec", "TimeoutSec")}
 
 
 @dataclass(frozen=True, slots=True)
-class Script:
+class CustomAgent:
     """An OCF agent: ``parameters`` {name: whether it must be given}, ``actions`` {name: the least time (s)}.
     ``provider`` is "" where nothing tells the folder that it is in."""
 
@@ -36,15 +36,15 @@ class Script:
         return one.kind == "ocf" and one.type == self.type and self.provider in ("", one.provider)
 
 
-def scripts(config: SourceConfig) -> Iterator[Script]:
+def custom_agents(config: SourceConfig) -> Iterator[CustomAgent]:
     """Every agent that was handed over and prints its metadata itself."""
-    for file in config.own:
+    for file in config.service_files:
         text = file.source.text
         if "<resource-agent" not in text or "<action" not in text:
             continue
-        where = _OCF.search(file.on_node or "") or _OCF.search(file.name)
-        tags = [(tag, dict(_WORD.findall(words))) for tag, words in _TAG.findall(text)]
-        yield Script(
+        where = _OCF.search(file.path_on_node or "") or _OCF.search(file.name)
+        tags = [(tag, dict(_ATTRIBUTE.findall(words))) for tag, words in _TAG.findall(text)]
+        yield CustomAgent(
             file, where[1] if where else "", where[2] if where else PurePosixPath(file.name).name,
             {told["name"]: told.get("required", "0") in ("1", "true") for tag, told in tags
              if tag == "parameter" and "name" in told},
@@ -52,20 +52,20 @@ def scripts(config: SourceConfig) -> Iterator[Script]:
              if tag == "action" and "name" in told})
 
 
-def _of_unit(config: SourceConfig, unit: str, action: str) -> float | None:
+def _unit_timeout_s(config: SourceConfig, unit: str, action: str) -> float | None:
     """The time (s) that a unit's own file gives ``action``."""
-    for file in config.own:
-        if file.base.removesuffix(".service") == unit.removesuffix(".service") and "[Service]" in file.source.text:
-            for word in _TIMES.get(action, ()):
+    for file in config.service_files:
+        if file.basename.removesuffix(".service") == unit.removesuffix(".service") and "[Service]" in file.source.text:
+            for word in _UNIT_TIMEOUT_KEYS.get(action, ()):
                 if told := re.search(rf"^{word}\s*=\s*(\w+)", file.source.text, re.MULTILINE):
                     return seconds(told[1])
     return None
 
 
-def least(config: SourceConfig, one: Primitive, action: str) -> float | None:
+def minimum_timeout_s(config: SourceConfig, one: Primitive, action: str) -> float | None:
     """The least time (s) for ``action`` of ``one``: what its own file says, or else the metadata of the agents that
     everybody has; None where nothing is known."""
-    if one.kind == "systemd" and (told := _of_unit(config, one.type, action)):
+    if one.kind == "systemd" and (told := _unit_timeout_s(config, one.type, action)):
         return told
-    script = next((script for script in scripts(config) if script.runs(one)), None)
+    script = next((script for script in custom_agents(config) if script.runs(one)), None)
     return (script.actions.get(action) or None) if script else advised(one.agent, action)

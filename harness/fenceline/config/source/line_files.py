@@ -7,17 +7,17 @@ import functools
 import re
 from dataclasses import dataclass, field
 
-from fenceline.config.adopt.handed import InputFile
+from fenceline.config.source.input_files import InputFile
 from fenceline.config.convert.cibbuild import logical_lines
 from fenceline.config.convert.source import Source
 
 
 @dataclass(frozen=True, slots=True)
-class Told:
+class LocatedValue:
     """A value and where it stands."""
 
     value: str
-    place: str
+    location: str
 
 
 def _line_of(source: Source, begun: int, pattern: str) -> int:
@@ -27,7 +27,7 @@ def _line_of(source: Source, begun: int, pattern: str) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class LineFile:
     """A file of lines: a word and what follows it (ha.cf, haresources, authkeys, sysconfig)."""
 
     source: Source
@@ -47,7 +47,7 @@ class Settings:
         return [(line, words[1:]) for line, words in self.lines if words[0].lower() == word]
 
 
-def settings_of(one: InputFile, continues: bool) -> Settings:
+def read_line_file(one: InputFile, continues: bool) -> LineFile:
     """A file of lines; one of them ``continues`` after a backslash."""
     found: list[tuple[int, tuple[str, ...]]] = []
     words: list[str] = []
@@ -59,20 +59,20 @@ def settings_of(one: InputFile, continues: bool) -> Settings:
         if words and not (continues and text.endswith("\\")):
             found.append((begun, tuple(words)))
             words = []
-    return Settings(one.source, one.node, tuple(found))
+    return LineFile(one.source, one.node, tuple(found))
 
 
-def sysconfig_of(one: InputFile) -> Settings:
+def read_sysconfig(one: InputFile) -> LineFile:
     """A file of ``NAME=value``, as a shell reads it."""
     found = []
     for number, line in enumerate(one.source.text.splitlines(), 1):
         name, sign, value = line.strip().partition("=")
         if sign and not name.startswith("#"):
             found.append((number, (name.removeprefix("export ").strip(), value.strip().strip("\"'"))))
-    return Settings(one.source, one.node, tuple(found))
+    return LineFile(one.source, one.node, tuple(found))
 
 
-def commanded(source: Source) -> Settings | None:
+def sbd_settings_from_pcs(source: Source) -> LineFile | None:
     """What ``pcs stonith sbd enable`` in ``source`` writes into sysconfig of sbd; None where it is not there."""
     found = []
     for begun, text in logical_lines(source):
@@ -83,57 +83,57 @@ def commanded(source: Source) -> Settings | None:
                 found.append((_line_of(source, begun, f"{name}="), (
                     names.get(name.lstrip("-"), name.lstrip("-")), value.partition("@")[0])))
             found = found or [(begun, ("SBD_STARTMODE", "always"))]
-    return Settings(source, None, tuple(found)) if found else None
+    return LineFile(source, None, tuple(found)) if found else None
 
 
 #: How the times of a disk's header are called where it is written: by sbd itself, and by pcs.
-_HEADER = {"watchdog": r"(?:\s-1\s+|\bwatchdog-timeout=)(\d+)", "msgwait": r"(?:\s-4\s+|\bmsgwait-timeout=)(\d+)"}
+_HEADER_OPTIONS = {"watchdog": r"(?:\s-1\s+|\bwatchdog-timeout=)(\d+)", "msgwait": r"(?:\s-4\s+|\bmsgwait-timeout=)(\d+)"}
 
 
-def written_headers(source: Source) -> list[tuple[str, dict[str, Told]]]:
-    """What commands write into the headers of SBD's disks, as ``dumped_headers`` has it."""
-    found: list[tuple[str, dict[str, Told]]] = []
+def sbd_headers_from_commands(source: Source) -> list[tuple[str, dict[str, LocatedValue]]]:
+    """What commands write into the headers of SBD's disks, as ``sbd_headers_from_dump`` has it."""
+    found: list[tuple[str, dict[str, LocatedValue]]] = []
     for begun, text in logical_lines(source):
         if not re.search(r"\bsbd\s.*\bcreate\b|\bsbd\s+device\s+setup\b", text):
             continue
         told = {}
-        for word, pattern in _HEADER.items():
+        for word, pattern in _HEADER_OPTIONS.items():
             if match := re.search(pattern, text):
-                told[word] = Told(match[1], source.at(_line_of(source, begun, pattern)))
+                told[word] = LocatedValue(match[1], source.at(_line_of(source, begun, pattern)))
         disks = re.findall(r"(?:\s-d\s+|\bdevice=)[\"']?([^\s\"']+)", text) or ["its disk"]
         found += [(disk, told) for disk in disks]
     return found
 
 
-def dumped_headers(source: Source) -> list[tuple[str, dict[str, Told]]]:
+def sbd_headers_from_dump(source: Source) -> list[tuple[str, dict[str, LocatedValue]]]:
     """[(disk, {watchdog, allocate, loop, msgwait: s})] of what ``sbd dump`` printed."""
-    found: list[tuple[str, dict[str, Told]]] = []
+    found: list[tuple[str, dict[str, LocatedValue]]] = []
     for number, line in enumerate(source.text.splitlines(), 1):
         if match := re.match(r"==\s*Dumping header on disk (\S+)", line):
             found.append((match[1], {}))
         elif found and (match := re.match(r"Timeout \((\w+)\)\s*:\s*(\d+)", line)):
-            found[-1][1][match[1]] = Told(match[2], source.at(number))
+            found[-1][1][match[1]] = LocatedValue(match[2], source.at(number))
     return found
 
 
 @dataclass(frozen=True, slots=True)
-class Ini:
+class IniFile:
     """A file of ``[section]`` and ``word = value``. ``told``: {(section, word): (value, its place)}; ``heads``:
     {section: its place}"""
 
     file: InputFile
-    told: dict[tuple[str, str], tuple[str, str]] = field(default_factory=dict)
-    heads: dict[str, str] = field(default_factory=dict)
+    options: dict[tuple[str, str], tuple[str, str]] = field(default_factory=dict)
+    sections: dict[str, str] = field(default_factory=dict)
 
 
 @functools.lru_cache(maxsize=64)  # many rules ask for the same file
-def read_ini(file: InputFile) -> Ini:
+def read_ini(file: InputFile) -> IniFile:
     """``file``; words in small letters, a later one takes an earlier one's place."""
-    found, section = Ini(file), ""
+    found, section = IniFile(file), ""
     for number, line in enumerate(file.source.text.splitlines(), 1):
         if match := re.match(r"\s*\[(.+?)\]", line):
             section = match[1].lower()
-            found.heads.setdefault(section, file.source.at(number))
+            found.sections.setdefault(section, file.source.at(number))
         elif match := re.match(r"\s*([^#;=\s][^=]*?)\s*=\s*(.*?)\s*(?:\s#.*)?$", line):
-            found.told[section, " ".join(match[1].lower().split())] = match[2].strip("\"'"), file.source.at(number)
+            found.options[section, " ".join(match[1].lower().split())] = match[2].strip("\"'"), file.source.at(number)
     return found

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection
 
 
-def _is_slip(name: str, other: str) -> bool:
+def _is_typo(name: str, other: str) -> bool:
     """Whether one is the other with a letter too many, missing or wrong, with two exchanged, or in another case."""
     if name.lower() == other.lower():
         return True
@@ -21,9 +21,9 @@ def _is_slip(name: str, other: str) -> bool:
     return (len(mine) <= 1 and len(its) <= 1) or sorted(mine) == sorted(its)
 
 
-def nearly(name: str, known: Collection[str]) -> str:
+def intended_name(name: str, known: Collection[str]) -> str:
     """The one of ``known`` that ``name`` is but for one slip; "" where there is none, or ``name`` is known."""
-    near = [one for one in sorted(known) if _is_slip(name, one) and (len(name) > 3 or sorted(name) == sorted(one))]
+    near = [one for one in sorted(known) if _is_typo(name, one) and (len(name) > 3 or sorted(name) == sorted(one))]
     # web-a and web-b are equally near to web-c
     is_one = [len(one) for one in near].count(len(near[0])) == 1 if near else False
     return near[0] if is_one and name not in known else ""

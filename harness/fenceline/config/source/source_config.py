@@ -6,22 +6,22 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from fenceline.config.adopt.allow_lists import check_names
-from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.handed import CIB_WANTED, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE, InputFile, only_there
-from fenceline.config.adopt.newest import newest
-from fenceline.config.adopt.ownwords import by_crm, by_pcs
-from fenceline.config.adopt.plainfiles import (
-    Settings,
-    Told,
-    commanded,
-    dumped_headers,
-    settings_of,
-    sysconfig_of,
-    written_headers,
+from fenceline.config.source.allow_lists import check_names
+from fenceline.config.source.cib_view import Cib
+from fenceline.config.source.input_files import HOW_TO_GET_CIB, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE_FILE, InputFile, missing_services_message
+from fenceline.config.source.file_selection import select_files
+from fenceline.config.source.tool_readers import read_with_crmsh, read_with_pcs
+from fenceline.config.source.line_files import (
+    LineFile,
+    LocatedValue,
+    sbd_settings_from_pcs,
+    sbd_headers_from_dump,
+    read_line_file,
+    read_sysconfig,
+    sbd_headers_from_commands,
 )
-from fenceline.config.adopt.renamed import renamed
-from fenceline.config.adopt.tools import Tools, ToolsError
+from fenceline.config.source.misspelled_node import correct_misspelled_node
+from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.convert.blocks import Directive, parse_blocks
 from fenceline.config.convert.cib import mentioned
 from fenceline.config.convert.cman import has_services, membership
@@ -43,7 +43,7 @@ from fenceline.core.errors import FencelineError
 
 
 @dataclass(frozen=True, slots=True)
-class File:
+class BlockFile:
     """A file of braces, read; ``node`` as ``Handed`` has it."""
 
     source: Source
@@ -54,14 +54,14 @@ class File:
         """The place of a directive."""
         return self.source.at(one.line)
 
-    def last(self, *path: str) -> Told | None:
+    def last(self, *path: str) -> LocatedValue | None:
         """The last value at ``path``: ("totem", "token")."""
         *blocks, name = path
         found = [self.root]
         for word in blocks:
             found = [one for block in found for one in block.all(word)]
         told = [one for block in found for one in block.all(name, f"{name}:")]
-        return Told(told[-1].value, self.at(told[-1])) if told else None
+        return LocatedValue(told[-1].value, self.at(told[-1])) if told else None
 
 
 @dataclass(slots=True)
@@ -71,30 +71,30 @@ class SourceConfig:
     files: list[InputFile]
     cib: Cib | None = None
     #: [(file, why nobody reads it)]: another one says the same.
-    same: list[tuple[str, str]] = field(default_factory=list)
+    skipped_files: list[tuple[str, str]] = field(default_factory=list)
     #: What the reader of crm text or of pcs commands could not read, with its place.
     unread: list[str] = field(default_factory=list)
     #: [(place, words)]: what the tool that read it has against what is there all the same.
-    against: list[tuple[str, str]] = field(default_factory=list)
+    tool_warnings: list[tuple[str, str]] = field(default_factory=list)
     #: [(place, words)]: what the tool refuses, and its older release took: it is read as that did.
     outdated: list[tuple[str, str]] = field(default_factory=list)
     #: Who read it.
     read_by: str = ""
     #: Who names the members, where nobody lists them.
-    named_by: str = ""
-    corosync: File | None = None
-    other_corosync: list[File] = field(default_factory=list)
-    drbd: list[File] = field(default_factory=list)
-    keepalived: list[File] = field(default_factory=list)
-    ha_cf: list[Settings] = field(default_factory=list)
-    haresources: list[Settings] = field(default_factory=list)
-    authkeys: list[Settings] = field(default_factory=list)
+    members_inferred_from: str = ""
+    corosync: BlockFile | None = None
+    other_corosync: list[BlockFile] = field(default_factory=list)
+    drbd: list[BlockFile] = field(default_factory=list)
+    keepalived: list[BlockFile] = field(default_factory=list)
+    ha_cf: list[LineFile] = field(default_factory=list)
+    haresources: list[LineFile] = field(default_factory=list)
+    authkeys: list[LineFile] = field(default_factory=list)
     cluster_conf: tuple[Source, Element] | None = None
-    sbd_settings: Settings | None = None
-    sbd_dump: list[tuple[str, dict[str, Told]]] = field(default_factory=list)
-    own: list[InputFile] = field(default_factory=list)
+    sbd_settings: LineFile | None = None
+    sbd_dump: list[tuple[str, dict[str, LocatedValue]]] = field(default_factory=list)
+    service_files: list[InputFile] = field(default_factory=list)
     #: (what a node is called in a list, what all others call it, the place): it has the second name here.
-    renamed: tuple[str, str, str] | None = None
+    misspelled_node: tuple[str, str, str] | None = None
 
     @property
     def members(self) -> list[str]:
@@ -118,13 +118,13 @@ class SourceConfig:
         own = [_node_name(one) for one in nodes_of(self.corosync)] if self.corosync is not None else []
         return {name.lower() for name in (*names, *own) if name}
 
-    def option(self, name: str) -> Told | None:
+    def option(self, name: str) -> LocatedValue | None:
         """A property of the CIB."""
         told = self.cib.properties.get(name) if self.cib is not None else None
-        return Told(*told) if told else None
+        return LocatedValue(*told) if told else None
 
     @property
-    def has_device(self) -> bool:
+    def has_quorum_device(self) -> bool:
         """Whether there is a quorum device."""
         return self.corosync is not None and any(
             True for block in self.corosync.root.all("quorum") for _ in block.all("device"))
@@ -132,23 +132,23 @@ class SourceConfig:
     @property
     def is_two_node(self) -> bool:
         """Whether two members have nobody who decides between them."""
-        return len(self.members) == 2 and not self.has_device
+        return len(self.members) == 2 and not self.has_quorum_device
 
 
-class OnlyMembersError(FencelineError):
+class MembershipOnlyError(FencelineError):
     """Only a corosync.conf was handed over; ``original`` is what it says."""
 
     def __init__(self, message: str, config: SourceConfig) -> None:
         super().__init__(message)
-        self.original = config
+        self.config = config
 
 
-def nodes_of(corosync: File) -> list[Directive]:
+def nodes_of(corosync: BlockFile) -> list[Directive]:
     """The nodes of its nodelist."""
     return nodes_in(corosync.root)
 
 
-def interfaces_of(corosync: File) -> list[Directive]:
+def interfaces_of(corosync: BlockFile) -> list[Directive]:
     """The sections ``interface`` of its totem, one for each link that something is said of."""
     return [one for block in corosync.root.all("totem") for one in block.all("interface")]
 
@@ -158,7 +158,7 @@ def _node_name(node: Directive) -> str:
     return values.get("name") or values.get("ring0_addr", "")
 
 
-def read_original(files: Sequence[InputFile], tools: Tools | None = None) -> SourceConfig:
+def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -> SourceConfig:
     """The cluster that ``files`` are of. crm text and pcs commands are read by crmsh and pcs where there are ``tools``,
     by readers of ours where not.
 
@@ -166,9 +166,9 @@ def read_original(files: Sequence[InputFile], tools: Tools | None = None) -> Sou
         FencelineError: one can't be read, they are of two clusters, or what tells the services is missing.
     """
     config = SourceConfig([one for one in files if one.kind != NO_TEXT])
-    config.same += [(one.name, one.source.why) for one in files if one.kind == NO_TEXT]
-    files, same = newest(config.files)
-    config.same += same
+    config.skipped_files += [(one.name, one.source.why) for one in files if one.kind == NO_TEXT]
+    files, same = select_files(config.files)
+    config.skipped_files += same
     kinds = {one.kind for one in files}
     if kinds & set(CIB):  # heartbeat's messages below Pacemaker
         kinds.discard("ha.cf")
@@ -181,68 +181,68 @@ def read_original(files: Sequence[InputFile], tools: Tools | None = None) -> Sou
                              "files of one")
     # the nodes are in corosync.conf, where a script of pcs commands does not set the cluster up
     for one in sorted(files, key=lambda one: one.kind in CIB):
-        _read(config, one, tools, [each.kind for each in files].count(one.kind) == 1)
+        _read_file(config, one, tools, [each.kind for each in files].count(one.kind) == 1)
     if config.cib is not None and config.ha_cf:
-        _on_heartbeat(config)
+        _use_heartbeat_membership(config)
     if config.cib is not None and config.cluster_conf is not None:
         source, root = config.cluster_conf
-        config.corosync = config.corosync or File(source, membership(root))
+        config.corosync = config.corosync or BlockFile(source, membership(root))
         config.cluster_conf = None
-    _check_whole(config)
+    _check_complete(config)
     if config.cib is not None:
         told, at = (config.corosync.root, config.corosync.at) if config.corosync else (None, str)
-        config.renamed = renamed(config.cib, config.members, told, at)
+        config.misspelled_node = correct_misspelled_node(config.cib, config.members, told, at)
     return config
 
 
-def _read(config: SourceConfig, one: InputFile, tools: Tools | None, is_alone: bool) -> None:
+def _read_file(config: SourceConfig, one: InputFile, tools: Tools | None, is_alone: bool) -> None:
     source = one.source
-    if one.kind in ("crm", "pcs", SERVICE):
-        config.sbd_dump += written_headers(source)
-        config.sbd_settings = config.sbd_settings or commanded(source)
+    if one.kind in ("crm", "pcs", SERVICE_FILE):
+        config.sbd_dump += sbd_headers_from_commands(source)
+        config.sbd_settings = config.sbd_settings or sbd_settings_from_pcs(source)
     if one.kind in CIB:
         if config.cib is not None:
             raise FencelineError(f"{config.cib.source.name} and {source.name} are both a configuration of Pacemaker: "
                                  "hand over one")
-        config.cib = _cib(config, one, tools)
+        config.cib = _read_cib(config, one, tools)
     elif one.kind == "corosync.conf":
-        read = File(source, parse_corosync(source), one.node)
+        read = BlockFile(source, parse_corosync(source), one.node)
         if config.corosync is None or config.corosync.source.text == "":
             config.corosync = read
         else:
             config.other_corosync.append(read)
     elif one.kind == "drbd.conf":
-        config.drbd.append(File(source, parse_blocks(source, "#", by_line=False)))
+        config.drbd.append(BlockFile(source, parse_blocks(source, "#", by_line=False)))
     elif one.kind == "keepalived.conf":
-        config.keepalived += [File(told, parse_blocks(told, "#!", by_line=True), name or one.node)
+        config.keepalived += [BlockFile(told, parse_blocks(told, "#!", by_line=True), name or one.node)
                                 for name, told in directors_of(source, is_alone)]
     elif one.kind in ("ha.cf", "haresources", "authkeys"):
-        getattr(config, one.kind.replace(".", "_")).append(settings_of(one, one.kind == "haresources"))
+        getattr(config, one.kind.replace(".", "_")).append(read_line_file(one, one.kind == "haresources"))
     elif one.kind == "cluster.conf":
         if config.cluster_conf is not None:
             raise FencelineError(f"{config.cluster_conf[0].name} and {source.name} are both a cluster.conf: hand "
                                  "over one")
         config.cluster_conf = (source, parse_xml(source))
     elif one.kind == SBD_SETTINGS:
-        config.sbd_settings = sysconfig_of(one)
+        config.sbd_settings = read_sysconfig(one)
     elif one.kind == SBD_DUMP:
-        config.sbd_dump += dumped_headers(source)
+        config.sbd_dump += sbd_headers_from_dump(source)
     else:
-        config.own.append(one)
+        config.service_files.append(one)
 
 
-def _on_heartbeat(config: SourceConfig) -> None:
+def _use_heartbeat_membership(config: SourceConfig) -> None:
     """Pacemaker on heartbeat's messages: ha.cf is in the place of corosync.conf, and haresources is nobody's."""
     draft = Draft("x", "x")
     one = config.ha_cf[0]
     if config.corosync is None:
-        config.corosync = File(one.source, messaging(draft, one.source), one.node)
+        config.corosync = BlockFile(one.source, messaging(draft, one.source), one.node)
         config.unread += [note for note in draft.notes if "not expressed" in note]
-    config.same += [(other.source.name, "with crm in ha.cf nobody reads it") for other in config.haresources]
+    config.skipped_files += [(other.source.name, "with crm in ha.cf nobody reads it") for other in config.haresources]
     config.ha_cf, config.haresources = [], []
 
 
-def _cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
+def _read_cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
     if one.kind == "cib":
         root = modernised(parse_xml(one.source))
         found = root if root.tag == "configuration" else root.first("configuration")
@@ -258,7 +258,7 @@ def _cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
     if one.kind == "pcs config":
         root, votes = read_config(draft, one.source)
         if votes is not None and config.corosync is None:
-            config.corosync = File(one.source, votes)
+            config.corosync = BlockFile(one.source, votes)
         config.unread += draft.notes
         return Cib(one.source, root, by_pcs=True)
     if one.kind == "crm":
@@ -266,7 +266,7 @@ def _cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
     else:
         root, setup = read_pcs(draft, one.source, members=config.members)
         if setup is not None and config.corosync is None:
-            config.corosync = File(one.source, setup)
+            config.corosync = BlockFile(one.source, setup)
     # what it says is read as sysconfig of sbd is
     notes = [note for note in draft.notes if "pcs stonith sbd enable" not in note]
     check_names(one.source, root)
@@ -275,7 +275,7 @@ def _cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
         config.read_by = f"our own reader: {tool} itself needs the guest image and the sandbox (fenceline doctor)"
     else:
         try:
-            root, notes = _by_its_own(config, one, tools, root, notes)
+            root, notes = _read_with_tool(config, one, tools, root, notes)
             config.read_by = f"{tool} of the guest image"
         except ToolsError as error:
             config.read_by = f"our own reader: {tool} could not be asked: {error}"
@@ -283,7 +283,7 @@ def _cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
     return Cib(one.source, root, by_pcs=one.kind == "pcs")
 
 
-def _by_its_own(config: SourceConfig, one: InputFile, tools: Tools, own: Element,
+def _read_with_tool(config: SourceConfig, one: InputFile, tools: Tools, own: Element,
                 notes: list[str]) -> tuple[Element, list[str]]:
     """(what the cluster's own tool makes of ``one``, what of it is left out).
 
@@ -292,17 +292,17 @@ def _by_its_own(config: SourceConfig, one: InputFile, tools: Tools, own: Element
     """
     if one.kind == "crm":
         asked = {number for number, _ in statements(one.source)}
-        read = by_crm(tools, one.source, own, config.members)
+        read = read_with_crmsh(tools, one.source, own, config.members)
     else:
         calls = pcs_calls(one.source)
         asked = {call.line for call in calls if not call.is_of_setup}
-        read = by_pcs(tools, one.source, calls, config.members or [
+        read = read_with_pcs(tools, one.source, calls, config.members or [
             node.get("uname") for block in own.all("nodes") for node in block.all("node")], own)
     unread = {note.partition(": ")[0] for note in notes}
     for place, words in read.withheld:
         if place not in unread:  # our reader knows it, so the tool's CIB would lack something
             raise ToolsError(f"{place}: {words}")
-    config.against += read.against
+    config.tool_warnings += read.warnings
     lost = [(place, words) for place, words in read.refused if one.kind == "crm" or place in unread]
     if len(lost) < len(read.refused):
         # what an older release took, and our reader knows
@@ -312,26 +312,26 @@ def _by_its_own(config: SourceConfig, one: InputFile, tools: Tools, own: Element
     return read.root, [*kept, *(f"{place}: {words}" for place, words in (*lost, *read.withheld))]
 
 
-def _addresses_only(config: SourceConfig) -> int:
+def _count_unnamed_members(config: SourceConfig) -> int:
     """How many members there are of whom only the addresses are known; 0 where somebody names them."""
     nodes = nodes_of(config.corosync) if config.corosync is not None else []
     is_named = any(one.kind == "cib" for one in config.files) or not are_addresses(nodes)
     return 0 if is_named or not set(config.members) <= {_node_name(one) for one in nodes} else len(nodes)
 
 
-def _check_whole(config: SourceConfig) -> None:
+def _check_complete(config: SourceConfig) -> None:
     cib = config.cib
     if cib is not None:
         if not cib.primitives:
-            told = f"{cib.source.name} has no resources: there is nothing that the cluster runs. Give {CIB_WANTED}"
+            told = f"{cib.source.name} has no resources: there is nothing that the cluster runs. Give {HOW_TO_GET_CIB}"
             raise FencelineError("\n  - ".join((told, *config.unread)))
-        addresses = _addresses_only(config)
+        addresses = _count_unnamed_members(config)
         if not config.members or addresses:
             hosts = [host for one in config.drbd for block in one.root.all("resource") for on in block.all("on")
                      for host in on.words[1:]]
-            config.named_by, names = mentioned(cib.root, dict.fromkeys(hosts), addresses)
+            config.members_inferred_from, names = mentioned(cib.root, dict.fromkeys(hosts), addresses)
             if names:
-                cib.name_nodes(names)
+                cib.set_nodes(names)
         if not config.members:
             told = (f"{cib.source.name} names no node, nor does another file: give a corosync.conf with a nodelist "
                     "along, or the CIB of a cluster that runs")
@@ -344,7 +344,7 @@ def _check_whole(config: SourceConfig) -> None:
                                  "/etc/cluster/cluster.conf is on a node")
         if not has_services(root):
             raise FencelineError(f"{source.name} has no service (<rm>): it says who the members are and how they are "
-                                 f"fenced, not what they run. If Pacemaker runs it, give {CIB_WANTED}, and "
+                                 f"fenced, not what they run. If Pacemaker runs it, give {HOW_TO_GET_CIB}, and "
                                  f"{source.name} along")
         return
     if config.keepalived:
@@ -356,28 +356,28 @@ def _check_whole(config: SourceConfig) -> None:
         return
     if config.ha_cf and runs_pacemaker(config.ha_cf[0].source):
         raise FencelineError(f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm): what it "
-                             f"runs is in its CIB, and haresources is not read. Give {CIB_WANTED}, and ha.cf along")
+                             f"runs is in its CIB, and haresources is not read. Give {HOW_TO_GET_CIB}, and ha.cf along")
     if config.ha_cf and config.haresources:
         return
     if config.ha_cf or config.haresources or config.authkeys:
         for one in config.files if config.ha_cf else ():
-            if one.base == "haresources":
+            if one.basename == "haresources":
                 raise FencelineError(f"{one.name} has only comments: it names no service, nothing that the cluster "
                                      "runs")
-        there = ", ".join(one.name for one in config.files if one.kind != SERVICE)
+        there = ", ".join(one.name for one in config.files if one.kind != SERVICE_FILE)
         raise FencelineError(f"there is only {there}: hand over ha.cf and haresources together, best of each node")
     if config.corosync is not None:
-        raise OnlyMembersError(_only_corosync(config), config)
-    raise FencelineError(only_there([one.name for one in config.files]) + _printed(config))
+        raise MembershipOnlyError(_describe_corosync_only(config), config)
+    raise FencelineError(missing_services_message([one.name for one in config.files]) + _describe_tool_output(config))
 
 
-def _printed(config: SourceConfig) -> str:
+def _describe_tool_output(config: SourceConfig) -> str:
     """Which files look like a configuration, and are none."""
-    return "".join(f"\n  {one.name} is what {tool} prints, and no configuration" for one in config.own
+    return "".join(f"\n  {one.name} is what {tool} prints, and no configuration" for one in config.service_files
                    if (tool := printed_by(one.source.text)))
 
 
-def _only_corosync(config: SourceConfig) -> str:
+def _describe_corosync_only(config: SourceConfig) -> str:
     """What was understood, and what else is needed."""
     corosync = config.corosync
     nodes = nodes_of(corosync)
@@ -394,5 +394,5 @@ def _only_corosync(config: SourceConfig) -> str:
     single = f"\n  {corosync.at(nodes[0])}: one link only: one cable or switch is a split" if (
         nodes and len(links) <= 1) else ""
     return (f"{corosync.source.name} tells who the members are and how they talk, not what they run. Understood: "
-            f"{', '.join(told)}. Missing: resources, constraints and fencing. Give {CIB_WANTED}, and then both: "
-            f"fenceline adopt cib.xml {corosync.source.name}{single}{_printed(config)}")
+            f"{', '.join(told)}. Missing: resources, constraints and fencing. Give {HOW_TO_GET_CIB}, and then both: "
+            f"fenceline adopt cib.xml {corosync.source.name}{single}{_describe_tool_output(config)}")

@@ -6,13 +6,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 
-from fenceline.config.adopt.alike import nearly
-from fenceline.config.adopt.cibview import Cib
+from fenceline.config.source.typos import intended_name
+from fenceline.config.source.cib_view import Cib
 from fenceline.config.convert.blocks import Directive
 from fenceline.config.convert.fencedevices import hosts_in
 
 
-def renamed(cib: Cib, members: Sequence[str], corosync: Directive | None,
+def correct_misspelled_node(cib: Cib, members: Sequence[str], corosync: Directive | None,
             at: Callable[[Directive], str]) -> tuple[str, str, str] | None:
     """(the name that a member has in a list, the one that all others give it, the place of the first), and the member
     has the second from now on; None where there is none."""
@@ -25,11 +25,11 @@ def renamed(cib: Cib, members: Sequence[str], corosync: Directive | None,
                  if (told := node.last("name", "name:"))]
     unknown = [name for name in dict.fromkeys(used) if name not in (*members, *cib.remotes)]
     unused = [name for name in members if name not in used]
-    if len(unknown) != 1 or len(unused) != 1 or used.count(unknown[0]) < 2 or nearly(unknown[0], members) != unused[0]:
+    if len(unknown) != 1 or len(unused) != 1 or used.count(unknown[0]) < 2 or intended_name(unknown[0], members) != unused[0]:
         return None
     old, new = unused[0], unknown[0]
     place = cib.at(listed[old]) if old in listed else ""
-    for root in (cib.original, cib.root):
+    for root in (cib.as_written, cib.root):
         for one in (one for block in root.all("nodes") for one in block.children if one.get("uname") == old):
             one.attributes["uname"] = new
     cib.__dict__.pop("nodes", None)  # it was asked before

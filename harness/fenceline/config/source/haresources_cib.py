@@ -5,28 +5,28 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from fenceline.config.adopt.cibview import Cib
-from fenceline.config.adopt.original import SourceConfig
-from fenceline.config.adopt.plainfiles import Settings
+from fenceline.config.source.cib_view import Cib
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.line_files import LineFile
 from fenceline.config.convert.cibbuild import CibBuilder, add, add_operation, add_pairs
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/(\d+))?(?:/([A-Za-z][\w.:-]*))?")
 
 
-def as_groups(config: SourceConfig) -> SourceConfig:
+def with_haresources_cib(config: SourceConfig) -> SourceConfig:
     """``original`` with a CIB whose groups are the lines of its first haresources; each resource has its own line."""
     made = CibBuilder()
     for number, name in enumerate(config.members, 1):
         add(made.section("nodes"), "node", 1, id=str(number), uname=name)
     for file in config.haresources[:1]:
         for line, words in file.lines:
-            names = [_resource(made, file, line, word, f"{word.partition('::')[0]}-{line}-{index}")
+            names = [_add_resource(made, file, line, word, f"{word.partition('::')[0]}-{line}-{index}")
                      for index, word in enumerate(words[1:])]
             made.wrap(names, "group", f"{words[0]}-{line}", line)
     return replace(config, cib=Cib(config.haresources[0].source, made.root))
 
 
-def _resource(made: CibBuilder, file: Settings, line: int, word: str, name: str) -> str:
+def _add_resource(made: CibBuilder, file: LineFile, line: int, word: str, name: str) -> str:
     """The primitive ``name`` that ``word`` stands for."""
     at = int(file.at_word(line, word).rpartition(":")[2])
     agent, *told = word.split("::")
