@@ -37,7 +37,7 @@ from fenceline.chaos.schedule import Action, Schedule, ScheduleError, dump_sched
 from fenceline.chaos.worker import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import say
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import drawn
 from fenceline.judge.verdict import load_run
@@ -85,7 +85,7 @@ class Mistake:
 
     @cached_property
     def _repertoire(self) -> Repertoire:
-        return Repertoire(topology_of(self.shown, project_here().topologies), load_profile(_PROFILE),
+        return Repertoire(topology_of(self.shown, current_project().topologies), load_profile(_PROFILE),
                           self.shown.service, _PROFILE, self.shown.changes)
 
     def _episode(self, number: int) -> Schedule:

@@ -40,7 +40,7 @@ def may_break(context: ScenarioContext, promise: str) -> None:
 
 def _expect_break(context: ScenarioContext, promise: str, **how: bool) -> None:
     if promise not in PROMISES:
-        raise FaultError(PROMISES.unknown(promise))
+        raise FaultError(PROMISES.unknown_message(promise))
     context.run.log.record("scenario", None, "expect", {"break": promise, **how})
 
 

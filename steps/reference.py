@@ -10,7 +10,7 @@ from typing import Any
 
 from pytest_bdd.steps import step_function_context_registry
 
-from fenceline.core.registry import import_whole
+from fenceline.core.registry import import_recursively
 from fenceline.judge.promise import promises
 from fenceline.model.stack import STACKS
 from fenceline.scenario.anchors import MOMENTS
@@ -69,7 +69,7 @@ def choices(pattern: str) -> dict[str, list[str]]:
 
 def load_steps() -> list[Any]:
     """Every step of ours, as pytest-bdd knows it."""
-    import_whole("fenceline.steps")  # importing registers its steps
+    import_recursively("fenceline.steps")  # importing registers its steps
     return [context for context in step_function_context_registry.values()
             if context.step_func.__module__.startswith("fenceline.steps.")]
 

@@ -306,5 +306,5 @@ def same_configuration(context: ScenarioContext) -> None:
 
 @then(phrase(r'the promise "(?P<promise>[^"]+)" is broken within <seconds>'))
 def promise_broken(context: ScenarioContext, promise: str, seconds: str) -> None:
-    assert promise in PROMISES, PROMISES.unknown(promise)
+    assert promise in PROMISES, PROMISES.unknown_message(promise)
     context.since_fault.broken(promise, float(seconds), lambda: context.judge.asked_finding(promise))

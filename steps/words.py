@@ -82,9 +82,9 @@ def understand(context: Any, words: Mapping[str, str]) -> None:
         elif name == "service" and text not in topology.services:
             raise FaultError(f"{topology.name} has no service {text!r}; there are {', '.join(topology.services)}")
         elif name == "promise" and text not in PROMISES:
-            raise FaultError(PROMISES.unknown(text))
+            raise FaultError(PROMISES.unknown_message(text))
         elif name == "fault" and text not in FAULTS:
-            raise FaultError(FAULTS.unknown(text))
+            raise FaultError(FAULTS.unknown_message(text))
         elif name in ("moment", "later_moment"):
             moment(text, context.node)
 

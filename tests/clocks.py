@@ -7,9 +7,9 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator
 
-from fenceline.core.chance import derived
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import HOST_CLOCK
-from fenceline.core.wait import until
+from fenceline.core.wait import poll_until
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.sockets import VirtualPoller
 
@@ -25,7 +25,7 @@ def eventually(is_so: Callable[[], object], what: str = "it") -> None:
     Raises:
         Timeout: it was not so within ``PATIENCE``.
     """
-    until(HOST_CLOCK, is_so, PATIENCE, what, again=0.01)
+    poll_until(HOST_CLOCK, is_so, PATIENCE, what, interval_s=0.01)
 
 
 
@@ -57,7 +57,7 @@ class FakeClock:
         return False
 
     def random_bytes(self, size: int, what: str) -> bytes:
-        return derived("fake", what, size)
+        return derive_bytes("fake", what, size)
 
     def thread(self, work: Callable[[], object], name: str) -> threading.Thread:
         raise AssertionError(f"{name}: a fake clock has one thread")

@@ -21,7 +21,7 @@ from fenceline.cluster.services import Services
 from fenceline.cluster.waits import Waits
 from fenceline.core.errors import ClusterError, FencelineError, MachineError
 from fenceline.core.progress import Progress
-from fenceline.core.wait import LOOK_AGAIN, until
+from fenceline.core.wait import POLL_INTERVAL_S, poll_until
 from fenceline.faults import FaultControl
 from fenceline.fencing.bmc import BmcMode
 from fenceline.guest.ssh import Result
@@ -360,10 +360,10 @@ class FakeCluster:
         return self.sessions[node]
 
     def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[FencelineError] = ClusterError, rarer: float = 0.0, again: float = LOOK_AGAIN) -> float:
+             error: type[FencelineError] = ClusterError, rarer: float = 0.0, again: float = POLL_INTERVAL_S) -> float:
         """As the real one, but for a long time it looks less often."""
-        return until(self.clock, condition, within, what, lambda text, waited: error(text),
-                     again=max(again, within / 50), rarer=rarer)
+        return poll_until(self.clock, condition, within, what, lambda text, waited: error(text),
+                     interval_s=max(again, within / 50), backoff=rarer)
 
 
 @contextlib.contextmanager

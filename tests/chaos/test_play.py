@@ -60,8 +60,8 @@ def tickle():
         def confirm_healed(self, cluster: Any) -> dict[str, Any]:
             return {}
     yield deaf
-    FAULTS._there.pop("tickle")
-    FAULTS._from.pop("tickle")
+    FAULTS._items.pop("tickle")
+    FAULTS._sources.pop("tickle")
 
 
 def schedule(*actions: dict, length: float = 20.0):

@@ -13,7 +13,7 @@ from fenceline.chaos import soak as soak_module
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.soak import EPOCHS, FAILOVER, FILES, LOGS, MEMORY, Soak, look
 from fenceline.cli.commands.chaos import looked_at
-from fenceline.core.errors import Unreadable
+from fenceline.core.errors import UnreadableOutput
 from fenceline.machines.drivers import is_repeatable
 from fenceline.model.verdict import Verdict
 
@@ -59,7 +59,7 @@ def test_few_samples_are_told_to_be_few(told, tmp_path):
 
 def test_who_answers_nonsense_is_told_and_costs_the_others_nothing(told, tmp_path):
     told.cluster.sessions["rs-01"].answer = lambda command: (0, "no shell")
-    with pytest.raises(Unreadable, match="rs-01 was asked"):
+    with pytest.raises(UnreadableOutput, match="rs-01 was asked"):
         look(told.cluster, "rs-01")
     found = Soak(tmp_path / "soak.csv")
     problem, = found.take(told.cluster, 0.0, [])

@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.core.clock import HOST_CLOCK, Flag
 from fenceline.core.errors import FaultError, Timeout
-from fenceline.core.wait import Deadline, until
+from fenceline.core.wait import Deadline, poll_until
 from fenceline.observe.log import EventLog
 from tests.clocks import PATIENCE, FakeClock
 
@@ -41,34 +41,34 @@ def test_a_deadline_is_by_its_own_clock():
     clock = FakeClock()
     deadline = Deadline(clock, 2)
     clock.sleep(1.5)
-    assert (deadline.took, deadline.left, deadline.is_over) == (1.5, 0.5, False)
+    assert (deadline.elapsed_s, deadline.remaining_s, deadline.has_passed) == (1.5, 0.5, False)
     clock.sleep(1)
-    assert (deadline.left, deadline.is_over) == (0.0, True)
+    assert (deadline.remaining_s, deadline.has_passed) == (0.0, True)
 
 
 def test_what_is_so_already_takes_no_time():
     clock = FakeClock()
-    assert until(clock, lambda: True, 0, "it") == 0 == clock.now()
+    assert poll_until(clock, lambda: True, 0, "it") == 0 == clock.now()
 
 
 def test_what_comes_to_be_so_takes_the_time_that_it_took():
     clock = FakeClock()
-    assert until(clock, lambda: clock.now() >= 0.95, 5, "it") == pytest.approx(1.0)
+    assert poll_until(clock, lambda: clock.now() >= 0.95, 5, "it") == pytest.approx(1.0)
 
 
 def test_what_does_not_is_asked_until_the_end_and_told():
     clock, asked = FakeClock(), []
     with pytest.raises(Timeout, match=r"waited 2 s for the cup to be full") as caught:
-        until(clock, lambda: asked.append(clock.now()), 2, "the cup to be full", again=0.5)
+        poll_until(clock, lambda: asked.append(clock.now()), 2, "the cup to be full", interval_s=0.5)
     assert asked == [0, 0.5, 1.0, 1.5, 2.0, 2.5] and caught.value.waited == pytest.approx(2.5)
     with pytest.raises(FaultError, match="waited 1 s for the cup"):
-        until(clock, lambda: False, 1, "the cup", lambda text, waited: FaultError(text))
+        poll_until(clock, lambda: False, 1, "the cup", lambda text, waited: FaultError(text))
 
 
 def test_what_costs_more_the_longer_it_takes_is_asked_more_rarely():
     clock, asked = FakeClock(), []
     with pytest.raises(Timeout):
-        until(clock, lambda: asked.append(clock.now()), 150, "it", rarer=0.1)
+        poll_until(clock, lambda: asked.append(clock.now()), 150, "it", backoff=0.1)
     assert len(asked) < 70  # 1500 otherwise
     assert asked[-1] >= 150  # and once more at the end
     assert asked[1] == pytest.approx(0.1)

@@ -98,7 +98,7 @@ def test_a_checkout_whose_entry_points_were_not_installed_says_so_wherever_somet
     with pytest.raises(KeyError, match=rf"no fault 'zzz'; there are cold; {stale[:-1]}"):
         found.find("zzz")
     assert re.fullmatch(rf"no installed plug-in provides the fault 'zzz'; there are cold; {stale}",
-                        found.not_provided("zzz"))
+                        found.not_installed_message("zzz"))
     with pytest.raises(HostError, match=f"there is no fault: {stale}"):
         len(plug_in(points=()))
 

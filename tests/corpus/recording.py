@@ -9,7 +9,7 @@ from pathlib import Path
 from fenceline.chaos.draw import Repertoire
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.stage import on_stage
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 from fenceline.model.load import load_topology
 from tests.corpus import ROOT
 
@@ -39,6 +39,6 @@ def run_episodes(name: str, folder: Path) -> None:
     schedules = (repertoire.draw(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100))
     wanted = [schedule for schedule in schedules if schedule.actions][:_FEWER_EPISODES.get(name, _EPISODES)]
     folder.mkdir(parents=True, exist_ok=True)
-    with on_stage(folder, project_here(), "virtual", None, None, lambda _: None, reuse_worlds=True) as stage:
+    with on_stage(folder, current_project(), "virtual", None, None, lambda _: None, reuse_worlds=True) as stage:
         for schedule in wanted:
             print(f"{name}, seed {schedule.seed}: {stage.play(schedule, 'corpus').verdict}", flush=True)

@@ -95,7 +95,7 @@ class Stage:
 def stage(monkeypatch):
     """A stage in a house where Coffee, Tea and Soup are faults."""
     FAULTS.load()
-    there = dict(FAULTS._there)
+    there = dict(FAULTS._items)
     monkeypatch.setattr(FAULTS, "_there", there)
     for cls in (Coffee, Tea, Soup):
         fault(cls)

@@ -28,7 +28,7 @@ def no_second_coffee(history):
 def coffee(monkeypatch):
     """A house with a promise more, that is one of safety."""
     PROMISES.load()
-    monkeypatch.setattr(PROMISES, "_there", dict(PROMISES._there))
+    monkeypatch.setattr(PROMISES, "_there", dict(PROMISES._items))
     promise("no second coffee", order=15, safety=True, says="nobody had a second coffee",
             breaks="somebody had two cups")(no_second_coffee)
 

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from fenceline.core.errors import ClusterError, ClusterSilent, CommandFailed, MachineError, Timeout, Unreadable
+from fenceline.core.errors import ClusterError, ClusterSilent, CommandFailed, MachineError, Timeout, UnreadableOutput
 from fenceline.guest.seed import Seed
 from fenceline.model.load import load_topology
 from fenceline.stacks.pacemaker.stack import LOGS, PacemakerStack
@@ -249,5 +249,5 @@ def test_the_epoch_is_the_configurations_own(web):
     stack.command = lambda arguments: cib
     assert stack.epoch() == 27
     stack.command = lambda arguments: "Could not connect"
-    with pytest.raises(Unreadable, match="no epoch"):
+    with pytest.raises(UnreadableOutput, match="no epoch"):
         stack.epoch()

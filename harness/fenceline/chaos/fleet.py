@@ -87,7 +87,7 @@ def close_here() -> None:
     with uninterrupted():
         deadline = Deadline(HOST_CLOCK, ENDS_WITHIN_S)
         for ended in _JOBS.copy():
-            ended.wait(deadline.left)
+            ended.wait(deadline.remaining_s)
         with _HERE["lock"]:
             _HERE["crew"].close()
 
@@ -316,7 +316,7 @@ class Fleet:
             canceller.start()
             canceller.join(_ANSWERS_WITHIN)
             deadline = Deadline(HOST_CLOCK, ENDS_WITHIN_S)
-            while self._futures and self._places and deadline.left > 0:
+            while self._futures and self._places and deadline.remaining_s > 0:
                 with contextlib.suppress(DiskFullError):
                     if (news := self.news(_LOOK_AGAIN_S)) and news.outcome:
                         finished.append(news)

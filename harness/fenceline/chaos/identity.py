@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.core.code import code_key
+from fenceline.core.code_hash import code_key
 from fenceline.machines.image import recipe_key
 
 

@@ -27,7 +27,7 @@ from fenceline.chaos.schedule import (
 from fenceline.chaos.states import Course, followed
 from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import ClusterError, FaultError, FencelineError
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 from fenceline.faults import ActiveFault, make_fault
 from fenceline.faults.requirements import hindrances, place
 from fenceline.model.event import Event
@@ -241,7 +241,7 @@ def play_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int
         FaultError: nothing of it fits the topology, or nothing of it took effect.
     """
     topology = context.cluster.topology
-    project = project_here()
+    project = current_project()
     known_as, changes = context.given
     repertoire = Repertoire(topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile,
                             changes, known_as)

@@ -221,7 +221,7 @@ def resolved(fault: str, parameters: Mapping[str, Any], node_of: Callable[[str],
         FaultError: no such fault.
     """
     if fault not in FAULTS:
-        raise FaultError(FAULTS.unknown(fault))
+        raise FaultError(FAULTS.unknown_message(fault))
     types = types_of(FAULTS[fault])
 
     def named(value: Any) -> Any:

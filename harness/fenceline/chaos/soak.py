@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from fenceline.core.errors import FencelineError, Unreadable
+from fenceline.core.errors import FencelineError, UnreadableOutput
 from fenceline.report.trend import LEAST, Sample, trend
 
 _SURELY = 0.05
@@ -116,4 +116,4 @@ def look(cluster: Any, node: str) -> tuple[str, int, int, int]:
         boot, memory, files, logs = out.split()
         return boot, int(memory), int(files), int(logs)
     except ValueError as error:
-        raise Unreadable(f"{node} was asked for its memory and files, and answered {out[:80]!r}") from error
+        raise UnreadableOutput(f"{node} was asked for its memory and files, and answered {out[:80]!r}") from error

@@ -92,7 +92,7 @@ def run_here(order: dict[str, Any], output: int | None = None) -> dict[str, str]
 def _wait_for(process: subprocess.Popen, within_s: float, session: str) -> str:
     """Wait for pytest. If it is too slow or is cancelled, let it remove its machines and return the reason."""
     deadline = Deadline(HOST_CLOCK, within_s)
-    while deadline.left > 0 and not is_cancelled(session):
+    while deadline.remaining_s > 0 and not is_cancelled(session):
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(0.2)
             return ""

@@ -95,7 +95,7 @@ def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str
 def main(argv: list[str] | None = None) -> int:
     """The worker of a campaign on this host, as ``worker_command`` starts it."""
     from fenceline.chaos.stage import on_stage
-    from fenceline.core.project import project_here
+    from fenceline.core.project import current_project
     from fenceline.host import rootless
 
     driver, history, *reuse = argv or sys.argv[1:]
@@ -111,7 +111,7 @@ def main(argv: list[str] | None = None) -> int:
 
     try:
         die_with_parent()
-        with on_stage(Path("."), project_here(), driver, None, Path(history),
+        with on_stage(Path("."), current_project(), driver, None, Path(history),
                       lambda line: tell(answers, say=line), reuse_worlds=reuse == [_REUSE]) as stage:
             def play(schedule: Schedule, folder: Path, origin: str) -> Outcome:
                 stage.base = folder

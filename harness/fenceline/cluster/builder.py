@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.cluster.access import end_connections
-from fenceline.core.chance import derived
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import Clock
 from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
@@ -48,10 +48,10 @@ class Secrets:
     storage: str = field(init=False)
 
     def __post_init__(self) -> None:
-        for name, value in (("key", make_key(derived(self.secret, "key", KEY_BYTES))),
-                            ("host_key", make_key(derived(self.secret, "host key", KEY_BYTES))),
-                            ("bmc_password", derived(self.secret, "devices", 8).hex()),
-                            ("storage", derived(self.secret, "storage", 16).hex())):
+        for name, value in (("key", make_key(derive_bytes(self.secret, "key", KEY_BYTES))),
+                            ("host_key", make_key(derive_bytes(self.secret, "host key", KEY_BYTES))),
+                            ("bmc_password", derive_bytes(self.secret, "devices", 8).hex()),
+                            ("storage", derive_bytes(self.secret, "storage", 16).hex())):
             object.__setattr__(self, name, value)
 
 

@@ -22,7 +22,7 @@ from fenceline.core.disk_space import is_caused_by_full_disk
 from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, HostError, MachineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
-from fenceline.core.wait import LOOK_AGAIN, until
+from fenceline.core.wait import POLL_INTERVAL_S, poll_until
 from fenceline.faults.site import Faults
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
@@ -267,14 +267,14 @@ class Cluster:
         return changes(older, newer, self.driver.name)
 
     def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[FencelineError] = ClusterError, rarer: float = 0.0, again: float = LOOK_AGAIN) -> float:
+             error: type[FencelineError] = ClusterError, rarer: float = 0.0, again: float = POLL_INTERVAL_S) -> float:
         """Waits for a ``condition`` that no event announces; returns the seconds waited. ``rarer`` and ``again``: see
         ``until``.
 
         Raises:
             error: it was not so within ``within`` seconds.
         """
-        return until(self.clock, condition, within, what, lambda text, waited: error(text), again, rarer)
+        return poll_until(self.clock, condition, within, what, lambda text, waited: error(text), again, rarer)
 
     def problems(self) -> list[str]:
         """What keeps the cluster from being whole: formed, healthy, answering; empty if nothing does."""

@@ -112,7 +112,7 @@ class Services:
         client, deadline = self._cluster.client, Deadline(self._cluster.clock, 1.5)
         try:
             for target in client.targets_of(service):
-                client.wait_answering(service, deadline.left, deadline.begun_ns, target.node)
+                client.wait_answering(service, deadline.remaining_s, deadline.start_ns, target.node)
         except Timeout:
             return False
         return True

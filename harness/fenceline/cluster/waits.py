@@ -79,15 +79,15 @@ class Waits:
         # the client sees the service first, without asking a busy guest for anything
         for service in cluster.client.services:
             while not cluster.services.is_answering(service):
-                if deadline.is_over or self._has_lost_a_machine():
+                if deadline.has_passed or self._has_lost_a_machine():
                     break
             else:
                 where = ", ".join(target.address for target in cluster.client.targets_of(service))
-                cluster.progress(f"{service} answers on {where} after {deadline.took:.1f} s")
+                cluster.progress(f"{service} answers on {where} after {deadline.elapsed_s:.1f} s")
         while True:
             found = cluster.problems()
             if not found:
-                return deadline.took
+                return deadline.elapsed_s
             if found[0] != said:
                 said = found[0]
                 cluster.progress(f"waiting: {said}")
@@ -95,11 +95,11 @@ class Waits:
                 may_clean = not forgets_failures(cluster)
                 if not may_clean:
                     cluster.progress("cleaned up what failed while the machines booted")
-            if deadline.is_over or self._has_lost_a_machine():
+            if deadline.has_passed or self._has_lost_a_machine():
                 worst = next((node for node in cluster.topology.nodes if any(node in text for text in found)),
                              cluster.topology.cluster_nodes[0])
                 raise ClusterError(
-                    f"{cluster.topology.name} was not whole after {deadline.took:.1f} s: {'; '.join(found)}"
+                    f"{cluster.topology.name} was not whole after {deadline.elapsed_s:.1f} s: {'; '.join(found)}"
                     + self._too_busy(deadline),
                     file_end(cluster.consoles / f"{worst}.log", "console"))
             cluster.clock.sleep(0.2)
@@ -120,8 +120,8 @@ class Waits:
     def _too_busy(self, deadline: Deadline) -> str:
         """What the host has to do with it, where it kept machines from running for half of the time or more; else
         ""."""
-        took_s = host_took(self._cluster.log.events(), deadline.begun_ns, self._cluster.clock.now_ns())
-        if took_s <= deadline.took / 2:
+        took_s = host_took(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
+        if took_s <= deadline.elapsed_s / 2:
             return ""
         return (f"; for {took_s:.0f} s of that its machines had to wait for a CPU: this host has too much else to do; "
                 "try again when it has less")

@@ -1,8 +1,8 @@
-"""The time that a cluster lives in. It is handed in: nobody asks the host what time it is, or sleeps, by himself.
+"""The injected clock of a cluster. No other code reads the host's time or sleeps by itself.
 
-Where machines run in real time the clock is the host's ``CLOCK_MONOTONIC``. A driver whose machines live in a time of
-their own brings its own clock; waiting then means that the world goes on. So whatever waits, waits through the clock:
-for a while (``sleep``), for somebody else (``wait``, or a ``Flag``), and in threads that it has started (``thread``).
+For machines that run in real time, the clock is the host's ``CLOCK_MONOTONIC``. The virtual driver supplies its own
+clock, on which waiting advances the simulation. All waiting must therefore go through the clock: for a duration
+(``sleep``), for another thread (``wait`` or a ``Flag``), and inside threads (start them with ``thread``).
 """
 
 from __future__ import annotations
@@ -15,50 +15,59 @@ from typing import Protocol
 
 from fenceline.core.poller import HostPoller, Poller
 
-#: ns
+#: One second in nanoseconds.
 SECOND = 1_000_000_000
 
 
 class Clock(Protocol):
-    """A clock of one world. Stamps of two clocks are never compared."""
+    """A source of time, waits and randomness. Timestamps of different clocks are never compared."""
 
-    #: What figures are told with: "real" where it is the host's.
+    #: The name that reports show beside measured times. The host's clock is "real".
     name: str
-    #: Whether its world begins anew with it and takes the same course from the same seed: then no two runs share one.
+    #: Whether the clock starts a new simulation whose trace depends only on the seed. Runs never share such a clock.
     is_repeatable: bool
-    #: Where it is repeatable, a fingerprint of every byte that networks and lines have brought its machines. What a
-    #: host lets into a world shows here at once, and in the course only where it takes a nanosecond more.
+    #: On a deterministic clock, a hash of every byte that networks and serial lines have delivered to the machines.
+    #: Nondeterminism that leaks in from the host shows here at once. It shows in the trace only if it changes a
+    #: timestamp.
     traffic: str | None
 
     def now_ns(self) -> int:
-        """Nanoseconds since some moment before everything in this world; never goes back."""
+        """Return monotonic nanoseconds since an arbitrary point before the first event."""
 
     def now(self) -> float:
-        """The same in seconds."""
+        """Return the time of ``now_ns`` in seconds."""
 
     def time_of_day(self) -> float:
-        """Seconds since 1970, as a guest of this world sees it whose clock is right. It may be set meanwhile."""
+        """Return seconds since 1970, as a guest with a correct clock sees them. This time is not monotonic."""
 
     def sleep(self, seconds: float) -> None:
-        """Returns when ``seconds`` have passed; at once where that is not more than 0."""
+        """Wait for ``seconds``. Return at once if ``seconds`` is not positive."""
 
     def wait(self, changed: threading.Condition, seconds: float | None) -> bool:
-        """Gives up the lock of ``changed``, which the caller holds, until somebody notifies it or ``seconds`` have
-        passed (None: for as long as it takes), and takes it again. False: they have passed. It may return early
-        without a reason: whoever calls it looks again."""
+        """Wait on the condition ``changed``, like ``Condition.wait``. The caller must hold its lock.
 
-    def random_bytes(self, size: int, what: str) -> bytes:
-        """``size`` bytes of chance for ``what``: others at each call. In a world with a seed they come from that."""
+        Wakeups may be spurious, so the caller must check its predicate again.
+
+        Args:
+            changed: The condition to wait on.
+            seconds: The timeout, or None to wait indefinitely.
+
+        Returns:
+            False if the timeout expired.
+        """
+
+    def random_bytes(self, size: int, label: str) -> bytes:
+        """Return ``size`` fresh random bytes for ``label``. In a simulation they derive from the seed."""
 
     def poller(self) -> Poller:
-        """A new one, whose waits are waits of this clock: for sockets of the networks that belong to it."""
+        """Return a new poller that waits on this clock, for sockets of the networks that use this clock."""
 
     def thread(self, work: Callable[[], object], name: str) -> threading.Thread:
-        """Starts a thread that does ``work``; its waits are waits of this clock. It does not keep the process."""
+        """Start and return a daemon thread that runs ``work`` and waits on this clock."""
 
 
 class HostClock:
-    """The host's own time."""
+    """The host's real time."""
 
     name = "real"
     is_repeatable = False
@@ -80,25 +89,24 @@ class HostClock:
     def wait(self, changed: threading.Condition, seconds: float | None) -> bool:
         return changed.wait(seconds)
 
-    def random_bytes(self, size: int, what: str) -> bytes:
+    def random_bytes(self, size: int, label: str) -> bytes:
         return secrets.token_bytes(size)
 
     def poller(self) -> Poller:
         return HostPoller()
 
     def thread(self, work: Callable[[], object], name: str) -> threading.Thread:
-        made = threading.Thread(target=work, name=name, daemon=True)
-        made.start()
-        return made
+        thread = threading.Thread(target=work, name=name, daemon=True)
+        thread.start()
+        return thread
 
 
-#: The one of this host: for what is about the host itself, as building an image; what belongs to a cluster takes the
-#: cluster's.
+#: For work on the host itself, such as building an image. Code that belongs to a cluster uses the cluster's clock.
 HOST_CLOCK = HostClock()
 
 
 class Flag:
-    """Something that is set once, by whoever, and waited for by ``clock``."""
+    """A one-shot flag, like ``threading.Event``, that waits on ``clock``."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -106,29 +114,29 @@ class Flag:
         self._is_set = False
 
     def set(self) -> None:
-        """It is so from now on. May be repeated."""
+        """Set the flag and wake all waiters. Idempotent."""
         with self._changed:
             self._is_set = True
             self._changed.notify_all()
 
     def is_set(self) -> bool:
-        """Whether it is."""
+        """Return whether the flag is set."""
         return self._is_set
 
     def wait(self, seconds: float | None = None) -> bool:
-        """Returns True as soon as it is set, or False when ``seconds`` have passed without."""
+        """Return True as soon as the flag is set, or False after ``seconds``."""
         end = None if seconds is None else self._clock.now() + seconds
         with self._changed:
             while not self._is_set:
-                left = None if end is None else end - self._clock.now()
-                if left is not None and left <= 0:
+                remaining_s = None if end is None else end - self._clock.now()
+                if remaining_s is not None and remaining_s <= 0:
                     return False
-                self._clock.wait(self._changed, left)
+                self._clock.wait(self._changed, remaining_s)
             return True
 
 
 class Task:
-    """``work``, done in a thread of its own that begins now and waits by ``clock``; it can be waited for by it too."""
+    """A thread that runs ``work`` at once and can be joined on ``clock``."""
 
     def __init__(self, clock: Clock, work: Callable[[], object], name: str) -> None:
         self.name = name
@@ -143,9 +151,9 @@ class Task:
 
     @property
     def is_alive(self) -> bool:
-        """Whether it has not come to its end yet."""
+        """Whether the work is still running."""
         return not self._ended.is_set()
 
     def join(self, seconds: float | None = None) -> bool:
-        """Waits until it has ended, for at most ``seconds``; whether it has."""
+        """Wait at most ``seconds`` for the work to end, and return whether it has ended."""
         return self._ended.wait(seconds)

@@ -1,5 +1,7 @@
-"""What can go wrong outside of the cluster under test. None of these is an AssertionError: Allure shows them as
-broken, never as failed."""
+"""Errors of the harness, its host and its input.
+
+None of them is an AssertionError, so Allure shows them as broken and never as failed.
+"""
 
 from __future__ import annotations
 
@@ -7,8 +9,12 @@ from typing import ClassVar
 
 
 class FencelineError(Exception):
-    """One clear message: what, where, and the way out. ``detail`` may hold more (a console's tail). ``status`` is the
-    exit status of the command that it ends: 1, or 2 where what the user gave is wrong."""
+    """An error whose message says what went wrong, where, and how to fix it.
+
+    Attributes:
+        detail: Optional further text, such as the tail of a console.
+        status: The exit status of the command that the error ends: 1, or 2 for invalid user input.
+    """
 
     status: ClassVar[int] = 1
 
@@ -23,7 +29,7 @@ class HostError(FencelineError):
 
 
 class MachineError(FencelineError):
-    """A machine did not do what it was told: never booted, did not stop. The verdict is BROKEN."""
+    """A machine did not obey a command: it never booted, or did not stop. The verdict is BROKEN."""
 
 
 class ClusterError(FencelineError):
@@ -31,7 +37,7 @@ class ClusterError(FencelineError):
 
 
 class CommandFailed(ClusterError):
-    """A command in a guest ended with another ``status`` than 0."""
+    """A command in a guest exited with a non-zero ``status``."""
 
     def __init__(self, message: str, detail: str, status: int) -> None:
         super().__init__(message, detail)
@@ -39,9 +45,14 @@ class CommandFailed(ClusterError):
 
 
 class ClusterSilent(ClusterError):
-    """The guests can be reached, and none of those that were asked told the cluster's state: ``nodes`` were reached and
-    did not tell, ``unreachable`` ones could not be asked. How long it may be silent is the judge's to say; the harness
-    is not broken."""
+    """Guests are reachable, but none of them reported the cluster's state.
+
+    This is not a failure of the harness: the judge decides how long a cluster may stay silent.
+
+    Attributes:
+        nodes: The nodes that were reached and reported no state.
+        unreachable: The nodes that could not be queried.
+    """
 
     def __init__(self, message: str, detail: str = "", nodes: tuple[str, ...] = (),
                  unreachable: tuple[str, ...] = ()) -> None:
@@ -49,25 +60,24 @@ class ClusterSilent(ClusterError):
         self.nodes, self.unreachable = nodes, unreachable
 
 
-class Unreadable(ClusterError):
-    """The cluster's software told something that the harness does not understand. The verdict is BROKEN."""
+class UnreadableOutput(ClusterError):
+    """The harness cannot parse the output of the cluster software. The verdict is BROKEN."""
 
 
 class FaultError(FencelineError):
     """A fault is unknown, has bad parameters, or did not take effect. The verdict is INVALID."""
 
 
-class OrderUndone(FaultError):
-    """The cluster was told to do something, and goes on without having done it. Whose failure that is, the judge
-    knows."""
+class CommandIgnored(FaultError):
+    """The cluster accepted a command but did not carry it out. The judge decides whose failure that is."""
 
 
 class Undecided(FencelineError):
-    """What a step demands could only be looked at too late to tell. The verdict is UNKNOWN."""
+    """A step's condition could only be observed too late to decide it. The verdict is UNKNOWN."""
 
 
 class Timeout(FencelineError):
-    """A deadline passed; ``waited`` is the time spent (s)."""
+    """A deadline passed. ``waited`` is the time spent, in seconds."""
 
     def __init__(self, message: str, waited: float) -> None:
         super().__init__(message)

@@ -1,12 +1,12 @@
-"""Locks of files: the kernel drops that of a process that dies."""
+"""File locks, which the kernel releases when their process dies."""
 
 from __future__ import annotations
 
 import fcntl
 
 
-def take(fd: int) -> bool:
-    """Takes the lock of the open file ``fd`` if nobody has it; returns whether it is ours."""
+def try_lock(fd: int) -> bool:
+    """Try to lock the open file ``fd`` exclusively, without blocking. Return whether that succeeded."""
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

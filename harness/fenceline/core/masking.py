@@ -1,4 +1,4 @@
-"""The one place that finds and masks secrets in other people's configuration (docs/adopt.md, "Secrets").
+"""The one place that finds and masks secrets in other people's configuration (docs/reference/configuration-input.md).
 
 ``Secrets`` replaces each secret with a substitute before the files are parsed. No parser, cluster tool, cache or guest
 then has the real value, so none can quote it. ``mask`` is the last step of all text that a person reads.
@@ -252,7 +252,7 @@ class Secrets:
             spans += [match.span(match.lastindex) for match in _SECRET_LINE.finditer(text)] if is_secret_file else []
             pending += [(text, span) for span in spans]
         variables = set(assigned)
-        found: dict[str, list[Span]] = {}
+        secret_spans: dict[str, list[Span]] = {}
         shell = {text: bool(_IS_SHELL.search(text)) for _, text in files}
         for text, (start, end) in pending:  # grows as variables are followed
             value = text[start:end]
@@ -267,8 +267,8 @@ class Secrets:
                 pending += [(other, span) for other, span in sources
                             if not (is_setting and _QUANTITY.fullmatch(other, *span))]
             elif _may_be_secret(value) and not is_computed:
-                found.setdefault(text, []).append((start, end))
-        return found
+                secret_spans.setdefault(text, []).append((start, end))
+        return secret_spans
 
 
 def with_throwaway_keys(texts: dict[str, str]) -> dict[str, str]:

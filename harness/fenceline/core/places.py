@@ -1,4 +1,4 @@
-"""Where the package's own data is, and where what is made once is kept."""
+"""Locations of the package's data, its documentation and the cache."""
 
 from __future__ import annotations
 
@@ -9,13 +9,18 @@ from pathlib import Path
 _PACKAGE = Path(__file__).resolve().parents[1]
 
 
-def shipped(part: str) -> Path:
-    """Return the shipped folder ``part``: steps, topologies or features. A checkout has it at its top level."""
-    return (_PACKAGE / part).resolve()
+def shipped(name: str) -> Path:
+    """Return the shipped folder ``name``: steps, topologies, features or docs. A checkout has it at its top level."""
+    return (_PACKAGE / name).resolve()
+
+
+def documentation(page: str) -> Path:
+    """Return the path of an installed documentation page, such as ``how-to/kvm.md``, for use in messages."""
+    return shipped("docs") / page
 
 
 def cache_dir() -> Path:
-    """Where guest images and the like live: $FENCELINE_CACHE, $XDG_CACHE_HOME/fenceline or ~/.cache/fenceline."""
+    """Return the cache folder: $FENCELINE_CACHE, $XDG_CACHE_HOME/fenceline or ~/.cache/fenceline."""
     if chosen := os.environ.get("FENCELINE_CACHE"):
         return Path(chosen).expanduser().absolute()
     if xdg := os.environ.get("XDG_CACHE_HOME"):
@@ -24,5 +29,5 @@ def cache_dir() -> Path:
 
 
 def search_path(environment: Mapping[str, str] = os.environ) -> str:
-    """PATH with the folders of system programs, which not every login has in it."""
+    """Return PATH plus the sbin folders, which some logins lack."""
     return environment.get("PATH", "/usr/bin:/bin") + ":/usr/sbin:/sbin"

@@ -1,4 +1,4 @@
-"""Waiting for several files at once, and for somebody else who says that there is something to do."""
+"""Wait for I/O on several files at once, or for a wakeup from another thread."""
 
 from __future__ import annotations
 
@@ -12,30 +12,33 @@ Callback = Callable[[], None]
 
 
 class Poller(Protocol):
-    """The files of one thread; ``wake`` may be called from any."""
+    """The files that one thread waits on. Only ``wake`` may be called from other threads."""
 
     def add(self, file: Any, callback: Callback, events: int) -> None:
-        """From now on ``file`` is looked at for ``events`` (``selectors``); it replaces an earlier one."""
+        """Watch ``file`` for ``events``, a ``selectors`` mask. This replaces an earlier registration."""
 
     def remove(self, file: Any) -> None:
-        """No more. Unknown files, and files that were closed already, are no error."""
+        """Stop watching ``file``. An unknown or closed file is ignored."""
 
     def has(self, file: Any, callback: Callback) -> bool:
-        """Whether ``file`` is there with ``callback``."""
+        """Return whether ``file`` is registered with ``callback``."""
 
     def poll(self, seconds: float | None) -> list[tuple[Any, Callback]]:
-        """Waits until a file is ready, for ``wake``, or for ``seconds`` (None: for as long as it takes); returns the
-        files that are ready, with what was given with each."""
+        """Wait until a file is ready, ``wake`` is called, or ``seconds`` have passed (None: no timeout).
+
+        Returns:
+            (file, callback) for each file that is ready.
+        """
 
     def wake(self) -> None:
-        """Ends a ``poll`` at once, or the next one."""
+        """Make the current or the next ``poll`` return at once."""
 
     def close(self) -> None:
-        """Forgets all files. May be repeated."""
+        """Unregister all files. Idempotent."""
 
 
 class HostPoller:
-    """Of the host's own files: descriptors, and what has one."""
+    """A poller for the host's file descriptors, and for objects that have ``fileno``."""
 
     def __init__(self) -> None:
         self._selector = selectors.DefaultSelector()
@@ -45,7 +48,7 @@ class HostPoller:
         self._selector.register(self._wake_in, selectors.EVENT_READ)
 
     def add(self, file: Any, callback: Callback, events: int) -> None:
-        self.remove(file)  # or the stale entry of a closed descriptor whose number came back
+        self.remove(file)  # also drops the stale entry of a closed descriptor whose number was reused
         self._selector.register(file, events, callback)
 
     def remove(self, file: Any) -> None:
@@ -59,18 +62,18 @@ class HostPoller:
         return False
 
     def poll(self, seconds: float | None) -> list[tuple[Any, Callback]]:
-        found = []
+        ready = []
         for key, _ in self._selector.select(seconds):
             if key.fileobj is self._wake_in:
                 with contextlib.suppress(BlockingIOError):
                     while self._wake_in.recv(4096):
                         pass
             else:
-                found.append((key.fileobj, key.data))
-        return found
+                ready.append((key.fileobj, key.data))
+        return ready
 
     def wake(self) -> None:
-        with contextlib.suppress(OSError):  # full: it will wake up anyway; closed: it has stopped
+        with contextlib.suppress(OSError):  # if full, a wakeup is pending; if closed, the poller has stopped
             self._wake_out.send(b"x")
 
     def close(self) -> None:

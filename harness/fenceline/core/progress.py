@@ -1,4 +1,4 @@
-"""What a person sees of long work: one line a step, on the terminal, with the time it took."""
+"""Progress output for long operations: one line per step, with its duration."""
 
 from __future__ import annotations
 
@@ -8,27 +8,27 @@ from contextlib import contextmanager
 
 from fenceline.core.clock import HOST_CLOCK
 
-Say = Callable[[str], None]
+LineWriter = Callable[[str], None]
 
 
 class Progress:
-    """Prints lines with the seconds since its start. ``say`` takes one line."""
+    """Prints lines prefixed with the seconds since its creation. ``write_line`` defaults to stderr."""
 
-    def __init__(self, say: Say | None = None) -> None:
-        self._begun = HOST_CLOCK.now()
-        self._say = say or (lambda line: print(line, file=sys.stderr, flush=True))
+    def __init__(self, write_line: LineWriter | None = None) -> None:
+        self._start_s = HOST_CLOCK.now()
+        self._write_line = write_line or (lambda line: print(line, file=sys.stderr, flush=True))
 
-    def hush(self) -> None:
-        """Prints nothing from now on."""
-        self._say = lambda line: None
+    def mute(self) -> None:
+        """Discard all further output."""
+        self._write_line = lambda line: None
 
     def __call__(self, text: str) -> None:
-        self._say(f"[{HOST_CLOCK.now() - self._begun:6.1f} s] {text}")
+        self._write_line(f"[{HOST_CLOCK.now() - self._start_s:6.1f} s] {text}")
 
     @contextmanager
     def step(self, text: str) -> Iterator[None]:
-        """Says what is waited for, and how long it took."""
-        begun = HOST_CLOCK.now()
+        """Print ``text`` before the block, and again with the duration after it."""
+        start_s = HOST_CLOCK.now()
         self(f"{text} ...")
         yield
-        self(f"{text}: {HOST_CLOCK.now() - begun:.1f} s")
+        self(f"{text}: {HOST_CLOCK.now() - start_s:.1f} s")

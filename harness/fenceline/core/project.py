@@ -1,4 +1,4 @@
-"""The project that the user stands in: his own topologies, and where what is written goes."""
+"""The user's project: its topology folders and its output folder."""
 
 from __future__ import annotations
 
@@ -13,29 +13,29 @@ from fenceline.core.errors import FencelineError
 
 #: pytest's ini option that names the folders of a project's own topologies, and its default.
 TOPOLOGIES_INI, TOPOLOGIES = "fenceline_topologies", "topologies"
-#: Any of these in a folder makes it a project; nearer ones win.
-_MARKS = ("pytest.ini", "pyproject.toml", "features")
+#: A folder that contains any of these is a project. The nearest such folder wins.
+_PROJECT_MARKERS = ("pytest.ini", "pyproject.toml", "features")
 
 
 class ProjectError(FencelineError):
-    """The project's settings can't be read."""
+    """The project's settings cannot be read."""
 
 
 @dataclass(frozen=True)
 class Project:
-    """``root`` is its folder, ``topologies`` the folders of its own topologies, looked in in this order."""
+    """A project's ``root`` folder, and the folders of its ``topologies`` in search order."""
 
     root: Path
     topologies: tuple[Path, ...]
 
     @classmethod
     def of(cls, root: Path, topologies: Iterable[str | Path] = ()) -> Project:
-        """The project in ``root``; ``topologies`` are relative to it (none: the default)."""
+        """Return the project in ``root``. ``topologies`` are relative to it, and default to ``topologies/``."""
         return cls(root, tuple(root / folder for folder in topologies) or (root / TOPOLOGIES,))
 
     @property
     def runs(self) -> Path:
-        """Where run folders go, unless the user names another place."""
+        """The default parent of run folders."""
         return self.root / "reports" / "runs"
 
     def check_outside(self, run_folder: Path) -> None:
@@ -49,12 +49,13 @@ class Project:
                                "name the run from there")
 
 
-def project_here(start: Path | None = None) -> Project:
-    """The project around ``start`` (default: the working directory): the nearest folder upwards that looks like one,
-    else that folder itself.
+def current_project(start: Path | None = None) -> Project:
+    """Return the nearest project at or above ``start``, which defaults to the working directory.
+
+    If no folder looks like a project, ``start`` itself is the project.
 
     Raises:
-        ProjectError: its pytest.ini or pyproject.toml can't be read.
+        ProjectError: If its pytest.ini or pyproject.toml cannot be read.
     """
     start = (start or Path.cwd()).absolute()
     root = enclosing_project(start) or start
@@ -63,7 +64,7 @@ def project_here(start: Path | None = None) -> Project:
 
 def enclosing_project(start: Path) -> Path | None:
     """Return the nearest folder at or above the absolute path ``start`` that looks like a project, if there is one."""
-    return next((folder for folder in (start, *start.parents) if any((folder / mark).exists() for mark in _MARKS)),
+    return next((folder for folder in (start, *start.parents) if any((folder / mark).exists() for mark in _PROJECT_MARKERS)),
                 None)
 
 
@@ -80,9 +81,9 @@ def ini_paths(root: Path, option: str) -> list[str]:
             parser.read_string(ini.read_text())
             return shlex.split(parser.get("pytest", option, fallback=""))
         if toml.is_file():
-            found = tomllib.loads(toml.read_text()).get("tool", {}).get("pytest", {})
-            named = found.get("ini_options", found).get(option, [])
-            return shlex.split(named) if isinstance(named, str) else list(map(str, named))
+            settings = tomllib.loads(toml.read_text()).get("tool", {}).get("pytest", {})
+            paths = settings.get("ini_options", settings).get(option, [])
+            return shlex.split(paths) if isinstance(paths, str) else list(map(str, paths))
     except OSError as error:
         raise ProjectError(f"{error.filename}: {error.strerror}") from error
     except (configparser.Error, tomllib.TOMLDecodeError, UnicodeDecodeError) as error:

@@ -1,8 +1,8 @@
-"""What libvirt is told of QEMU, where the harness runs machines and where a cluster's nodes do."""
+"""libvirt's qemu.conf, for the host and for cluster nodes that run virtual machines."""
 
-#: Root without cgroups and security labels: on a host (or in a container) without systemd libvirt can have neither.
-#: On the host, the emulator that libvirt starts is a launcher that puts QEMU into the sandbox as an unprivileged user.
-#: No second daemon for the console.
+#: Run as root, without cgroups and security labels: libvirt can have neither on a host or container without systemd. On
+#: the host, the emulator that libvirt starts is a launcher that puts QEMU into the sandbox as an unprivileged user. The
+#: console is written to a file, so virtlogd is not needed.
 QEMU_CONF = """\
 user = "root"
 group = "root"

@@ -1,4 +1,4 @@
-"""The explicit options that widen what input may do (docs/security.md).
+"""The explicit options that widen what input may do (docs/explanation/security.md).
 
 Each option is kept in an environment variable, so that the workers and supervisors which a run starts inherit it.
 """

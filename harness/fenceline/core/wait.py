@@ -1,4 +1,4 @@
-"""Waiting with a deadline: for what no event announces, and with the time that it took."""
+"""Deadlines, and polling for conditions that no event announces."""
 
 from __future__ import annotations
 
@@ -7,55 +7,62 @@ from collections.abc import Callable
 from fenceline.core.clock import Clock
 from fenceline.core.errors import Timeout
 
-#: How long (s) after one look the next one is.
-LOOK_AGAIN = 0.1
+#: The default time between two polls, in seconds.
+POLL_INTERVAL_S = 0.1
 
 
 class Deadline:
-    """``within`` seconds from now, by ``clock``."""
+    """A deadline that is ``within`` seconds from now on ``clock``."""
 
     def __init__(self, clock: Clock, within: float) -> None:
         self._clock = clock
         self.within = within
-        self.begun_ns = clock.now_ns()
+        self.start_ns = clock.now_ns()
 
     @property
-    def took(self) -> float:
-        """The seconds since it began."""
-        return (self._clock.now_ns() - self.begun_ns) / 1e9
+    def elapsed_s(self) -> float:
+        """Seconds since the deadline was created."""
+        return (self._clock.now_ns() - self.start_ns) / 1e9
 
     @property
-    def left(self) -> float:
-        """The seconds that are left; 0 when it is over."""
-        return max(0.0, self.within - self.took)
+    def remaining_s(self) -> float:
+        """Seconds until the deadline, or 0 if it has passed."""
+        return max(0.0, self.within - self.elapsed_s)
 
     @property
-    def is_over(self) -> bool:
-        """Whether it has passed."""
-        return self.took > self.within
+    def has_passed(self) -> bool:
+        """Whether the deadline has passed."""
+        return self.elapsed_s > self.within
 
 
 def timed_out(text: str, waited: float) -> Exception:
-    """What ``until`` raises where nothing else is said."""
+    """Return the default error of ``poll_until``."""
     return Timeout(text, waited)
 
 
-def until(clock: Clock, is_so: Callable[[], object], within: float, what: str,
-          error: Callable[[str, float], BaseException] = timed_out, again: float = LOOK_AGAIN,
-          rarer: float = 0.0) -> float:
-    """Asks ``is_so`` at once and then every ``again`` seconds, until it says yes; returns the seconds that this took.
+def poll_until(clock: Clock, condition: Callable[[], object], within: float, what: str,
+          error: Callable[[str, float], BaseException] = timed_out, interval_s: float = POLL_INTERVAL_S,
+          backoff: float = 0.0) -> float:
+    """Poll ``condition`` until it is true, and return the seconds that this took.
 
-    It is asked at least once, and a last time after the deadline. A look that says yes counts, however long it took.
-    ``rarer``, for what costs more the longer it takes: the next look is at least that part of the time waited away.
+    The condition is checked at once, and a last time after the deadline. A true result counts even if it comes late.
+
+    Args:
+        clock: The clock to wait on.
+        condition: The predicate to poll.
+        within: The timeout in seconds.
+        what: Completes "waited 5 s for ..." in the error message.
+        error: Builds the exception from the message and the seconds waited.
+        interval_s: The time between two polls.
+        backoff: Wait at least this fraction of the elapsed time before the next poll. For expensive conditions.
 
     Raises:
-        Exception: what ``error`` makes of a text, which names ``what``, and of the seconds waited; a ``Timeout`` if
-            nothing else is said. It was not so within ``within`` seconds.
+        Exception: The result of ``error``, by default a ``Timeout``, if the condition is still false at the deadline.
     """
     deadline = Deadline(clock, within)
     while True:
-        if is_so():
-            return deadline.took
-        if deadline.is_over:
-            raise error(f"waited {within:g} s for {what}", deadline.took)
-        clock.sleep(max(again, min(rarer * deadline.took, deadline.left)))
+        if condition():
+            return deadline.elapsed_s
+        if deadline.has_passed:
+            raise error(f"waited {within:g} s for {what}", deadline.elapsed_s)
+        clock.sleep(max(interval_s, min(backoff * deadline.elapsed_s, deadline.remaining_s)))

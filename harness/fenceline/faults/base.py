@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import asdict, dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
-from fenceline.core.errors import FaultError, FencelineError, OrderUndone, Timeout
+from fenceline.core.errors import FaultError, FencelineError, CommandIgnored, Timeout
 from fenceline.core.registry import Registry
 from fenceline.faults.claims import Claim, Claims, Once, gone_with
 from fenceline.faults.parameters import Node, read, types_of
@@ -157,7 +157,7 @@ def make_fault(name: str, **parameters: Any) -> Fault:
     """
     cls = FAULTS.get(name)
     if cls is None:
-        raise FaultError(FAULTS.unknown(name))
+        raise FaultError(FAULTS.unknown_message(name))
     known = [field.name for field in fields(cls)]
     unknown = sorted(set(parameters) - set(known))
     if unknown:
@@ -222,7 +222,7 @@ class FaultControl:
             active.evidence = fault.confirm(self._cluster, begun.t_ns)
         except FencelineError as error:
             log.record("fault", None, "fault.unconfirmed", {"id": number, "reason": error.message,
-                                                            **({"undone": True} if isinstance(error, OrderUndone)
+                                                            **({"undone": True} if isinstance(error, CommandIgnored)
                                                                else {})})
             raise FaultError(f"the fault {fault.name} on {', '.join(fault.targets) or 'the cluster'} "
                              f"took no effect: {error.message}") from error

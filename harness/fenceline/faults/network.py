@@ -10,7 +10,7 @@ from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, MachineError, Timeout
-from fenceline.core.wait import until
+from fenceline.core.wait import poll_until
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.bridge_rule import BridgeRule, table_of
 from fenceline.faults.claims import Claim, cable
@@ -247,10 +247,10 @@ class PacketDrop(BridgeRule, OnCluster):
             total, dropped = cluster.fabric.dropped(self._table)
             return total >= self._enough
         with contextlib.suppress(Timeout):
-            until(cluster.clock, is_enough, _LISTEN, "packets")
+            poll_until(cluster.clock, is_enough, _LISTEN, "packets")
         if total * _COUNT / _LISTEN < self._enough:
             self._make_traffic(cluster)
-        until(cluster.clock, is_enough, _COUNT - _LISTEN, "packets", lambda text, took: FaultError(
+        poll_until(cluster.clock, is_enough, _COUNT - _LISTEN, "packets", lambda text, took: FaultError(
             f"not confirmed: only {total} packets on {self.network} in {_COUNT:g} s, {dropped} dropped"))
         share = 100 * dropped / total
         if abs(share - self.percent) > by_chance(self.percent, total) + 0.5:

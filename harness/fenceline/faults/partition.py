@@ -149,7 +149,7 @@ class _LostLinks(BridgeRule, OnCluster):
             silent = [port for port, count in zip(ports, heard, strict=True) if not count]
             if not silent:
                 return {"rule": "gone", "links": len(ports), "frames_heard": sum(heard)}
-            if deadline.is_over:
+            if deadline.has_passed:
                 raise FaultError(", ".join(f"{receiver} hears nothing from {sender} on {network}"
                                            for network, sender, receiver in silent))
 
@@ -263,7 +263,7 @@ class LinkLoss(OneWay):
         ports, sent, heard = self._ports(cluster), 0, 0
         deadline = Deadline(cluster.clock, _SHARE_WITHIN)
         while sent * self.percent / 100 < _ENOUGH_LOST or sent < _ENOUGH_SENT:
-            if deadline.is_over:
+            if deadline.has_passed:
                 raise FaultError(f"not confirmed: {self.sender} sent {self.receiver} only {sent} frames in "
                                  f"{_SHARE_WITHIN:g} s")
             counted = self._count(cluster, ports, _ASKING, lambda: self._call_out(cluster, self.sender, self.receiver))

@@ -12,7 +12,7 @@ from functools import partial, reduce
 from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import ClusterError, FaultError, MachineError, OrderUndone
+from fenceline.core.errors import ClusterError, FaultError, MachineError, CommandIgnored
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim, inside
 from fenceline.faults.node import reach, start_component, switch_on, was_off
@@ -131,7 +131,7 @@ def wait_stopped(cluster: Site, nodes: Sequence[str], since_ns: int | None = Non
                          f"the cluster software of {node} to stop", FaultError)
         except FaultError as error:
             if _runs(cluster, node, pattern):
-                raise OrderUndone(error.message) from error
+                raise CommandIgnored(error.message) from error
             raise
 
 

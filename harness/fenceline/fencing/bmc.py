@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from fenceline.core.chance import derived
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import Task
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.wait import Deadline
@@ -194,7 +194,7 @@ class BmcRack:
         device.mode, device.claims_on = mode, None
         wrong = mode == BmcMode.WRONG_PASSWORD
         own = self._passwords[BMC_USER]
-        device.endpoint.passwords[BMC_USER] = derived(own, "another", 8).hex() if wrong else own
+        device.endpoint.passwords[BMC_USER] = derive_bytes(own, "another", 8).hex() if wrong else own
         if wrong or mode == BmcMode.SILENT:
             device.endpoint.forget_all()
 
@@ -346,7 +346,7 @@ class BmcRack:
             with contextlib.suppress(FencelineError):  # it hangs, or can't be told: then it does not hear the button
                 self._press(machine.name)
             deadline = Deadline(self._log.clock, seconds)
-            while machine.power() is not Power.OFF and deadline.left and not self._closed:
+            while machine.power() is not Power.OFF and deadline.remaining_s and not self._closed:
                 # a machine's end is no event that is waited for here: its driver tells the log
                 self._log.clock.sleep(_LOOK)
         finally:

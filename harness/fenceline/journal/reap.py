@@ -43,7 +43,7 @@ def _owned(path: Path):
     """True while we hold the lock of the journal ``path``: then its run is dead."""
     fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
-        yield lock.take(fd)
+        yield lock.try_lock(fd)
     finally:
         os.close(fd)
 

@@ -102,7 +102,7 @@ class HeldName:
         # whoever looks whether we are alive holds the lock for microseconds: one refusal proves nothing
         for _ in range(20):
             fd = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
-            if not lock.take(fd):
+            if not lock.try_lock(fd):
                 os.close(fd)
                 HOST_CLOCK.sleep(0.01)
                 continue
@@ -170,7 +170,7 @@ def _if_dead(name: str) -> Iterator[bool]:
         yield True
         return
     try:
-        yield lock.take(fd)
+        yield lock.try_lock(fd)
     finally:
         os.close(fd)
 

@@ -42,7 +42,7 @@ class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
             self.handle_request()
         deadline = Deadline(HOST_CLOCK, _LAST_WORDS_WITHIN)
         for thread in self._handlers:
-            thread.join(deadline.left)
+            thread.join(deadline.remaining_s)
         self.server_close()
 
 

@@ -279,8 +279,8 @@ class Supervisor:
             raise ClusterError(f"{self.order.name}: its time goes on by itself; only a cluster in virtual time waits")
         clock = self._cluster.clock
         deadline = Deadline(clock, seconds)
-        while deadline.left and not given_up():
-            clock.sleep(min(deadline.left, _STEP))
+        while deadline.remaining_s and not given_up():
+            clock.sleep(min(deadline.remaining_s, _STEP))
         self._refuse_at_the_end()
         return clock.now()
 

@@ -158,10 +158,10 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
             probe = bytes(Ether(dst="ff:ff:ff:ff:ff:ff", src=own) / ARP(op="who-has", hwsrc=own, psrc="0.0.0.0",
                                                                        pdst=wanted))
             deadline = Deadline(HOST_CLOCK, within)
-            while (left := deadline.left) > 0:
+            while (left := deadline.remaining_s) > 0:
                 sock.send(probe)
                 again = Deadline(HOST_CLOCK, min(0.1, left))
-                while (wait := again.left) > 0:
+                while (wait := again.remaining_s) > 0:
                     sock.settimeout(wait)
                     try:
                         packet = Ether(sock.recv(2048))

@@ -74,13 +74,13 @@ def count_frames(fabric: Any, watches: Sequence[Watch], seconds: float,
             if provoke is not None:
                 provoke()
             deadline = Deadline(HOST_CLOCK, seconds)
-            while (left := deadline.left) > 0:
+            while (left := deadline.remaining_s) > 0:
                 for key, _ in selector.select(left):
                     read(key.fileobj, key.data)
             late = Deadline(HOST_CLOCK, _LATE)
             for sock, wanted in reversed(sockets):
                 with contextlib.suppress(BlockingIOError):  # nothing waits any more
-                    while not late.is_over:
+                    while not late.has_passed:
                         read(sock, wanted)
         finally:
             for sock, _ in sockets:
@@ -97,7 +97,7 @@ def flood(fabric: Any, network: str, target: str, tap: str, rate: float, seconds
         frame = mac_bytes(target) + out.getsockname()[4] + MARK + bytes(size - 14)
         deadline = Deadline(HOST_CLOCK, seconds)
         sent = passed = 0
-        while (gone := deadline.took) < seconds:
+        while (gone := deadline.elapsed_s) < seconds:
             if sent < rate * gone:
                 out.send(frame)
                 sent += size

@@ -228,7 +228,7 @@ def _names_other_file(header: bytes) -> bool:
 def only_builder(store: Path, progress: Callable[[str], None], what: str) -> Iterator[None]:
     """One builder at a time; the kernel drops the lock of a builder that died."""
     with (store / "lock").open("a+") as handle:
-        if not lock.take(handle.fileno()):
+        if not lock.try_lock(handle.fileno()):
             progress(f"another process is building {what}: waiting for it")
             fcntl.flock(handle, fcntl.LOCK_EX)
         yield

@@ -61,7 +61,7 @@ def is_in_use(folder: Path) -> bool:
     """Whether a cluster holds the image in ``folder``, or machines that outlived theirs have its disk open."""
     fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        if not lock.take(fd):
+        if not lock.try_lock(fd):
             return True
     finally:
         os.close(fd)

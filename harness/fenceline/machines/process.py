@@ -179,7 +179,7 @@ def kill_group(group: int, within: float = PATIENCE) -> None:
         members = group_members(group)
         if not members:
             return
-        if deadline.is_over:
+        if deadline.has_passed:
             raise MachineError(f"process group {group} survives SIGKILL for {within:g} s: pids {members}")
         # a killed process has gone when its pidfd becomes readable; no polling by sleep
         for pid in members:
@@ -195,7 +195,7 @@ def stop_group(group: int, within: float = PATIENCE) -> None:
     deadline = Deadline(HOST_CLOCK, within)
     os.killpg(group, signal.SIGSTOP)
     while running := [pid for pid in group_members(group) if _executes(pid)]:
-        if deadline.is_over:
+        if deadline.has_passed:
             os.killpg(group, signal.SIGCONT)
             raise MachineError(f"process group {group} is not stopped {within:g} s after SIGSTOP: pids {running}")
         HOST_CLOCK.sleep(0.001)  # nobody tells of the stop of a child's child
@@ -285,7 +285,7 @@ def kill_all(find: Callable[[], Collection[int]], within: float = PATIENCE, reap
     deadline = Deadline(HOST_CLOCK, within)
     killed: list[int] = []
     while pids := find():
-        if deadline.is_over:
+        if deadline.has_passed:
             raise MachineError(f"processes survive SIGKILL for {within:g} s: pids {sorted(pids)}")
         with contextlib.ExitStack() as stack:
             held = {pid: fd for pid in pids if (fd := stack.enter_context(_held(pid))) is not None}

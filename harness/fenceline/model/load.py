@@ -220,9 +220,9 @@ def _not_there(item: Mapping[str, Any]) -> str | None:
     """
     match item:
         case {"type": "extra_forbidden", "loc": ("storage", kind)}:
-            return STORAGE.not_provided(str(kind))
+            return STORAGE.not_installed_message(str(kind))
         case {"type": "union_tag_invalid", "loc": ("stack",), "ctx": {"tag": kind}}:
-            return STACKS.not_provided(str(kind))
+            return STACKS.not_installed_message(str(kind))
         case {"type": "extra_forbidden", "loc": path}:
             where = said_where(path)
             there = ", ".join(fields_beside(topology_schema(), path))

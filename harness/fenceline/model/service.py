@@ -47,7 +47,7 @@ class Filesystem(on_a_disk(_Mounted)):
 
 def _known(name: str) -> str:
     if name not in DAEMON_KINDS:
-        raise ValueError(f"{DAEMON_KINDS.unknown(name)}; any other one is a part of the kind resource")
+        raise ValueError(f"{DAEMON_KINDS.unknown_message(name)}; any other one is a part of the kind resource")
     return name
 
 

@@ -226,7 +226,7 @@ class StackModel(Strict):
 
 
 #: Every kind of cluster software: its model, by its kind.
-STACKS: Registry[type[StackModel]] = Registry("stack", whole=False)
+STACKS: Registry[type[StackModel]] = Registry("stack", recursive=False)
 
 
 def kinds_with(trait: str) -> str:

@@ -186,7 +186,7 @@ class StorageKind:
 
 
 #: Every kind of storage, by its name.
-STORAGE: Registry[StorageKind] = Registry("storage", whole=False)
+STORAGE: Registry[StorageKind] = Registry("storage", recursive=False)
 
 
 def storage_kinds() -> tuple[StorageKind, ...]:

@@ -21,7 +21,7 @@ from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
-from fenceline.core.wait import until
+from fenceline.core.wait import poll_until
 from fenceline.judge.history import build_history
 from fenceline.judge.outages import outages
 from fenceline.machines.process import signal_child
@@ -263,7 +263,7 @@ def _wait_namespace(pid: int, fabric: Any) -> None:
     own = Path("/proc/self/ns/net").readlink()
     with fabric.entered():
         inside = Path(f"/proc/self/task/{threading.get_native_id()}/ns/net").readlink()
-    until(HOST_CLOCK, lambda: Path(f"/proc/{pid}/ns/net").readlink() not in (own, inside), 60, "unshare",
+    poll_until(HOST_CLOCK, lambda: Path(f"/proc/{pid}/ns/net").readlink() not in (own, inside), 60, "unshare",
           lambda text, waited: HostError("unshare made no network namespace within 60 s"), 0.01)
 
 

@@ -122,16 +122,16 @@ class EventLog:
                 if segment != self._segment:
                     seen, segment = 0, self._segment
                 while len(self._events) == seen and segment == self._segment:
-                    left = deadline.left
+                    left = deadline.remaining_s
                     if left <= 0:
-                        waited = deadline.took
+                        waited = deadline.elapsed_s
                         raise Timeout(f"waited {waited:.1f} s for {what}; it did not happen", waited)
                     self.clock.wait(self._changed, left)
                 fresh = self._events[seen:] if segment == self._segment else []
                 seen += len(fresh)
             for event in fresh:
                 if event.t_ns >= since_ns and predicate(event):
-                    return event, deadline.took
+                    return event, deadline.elapsed_s
 
     def _append(self, event: Event) -> None:
         self._events.append(event)

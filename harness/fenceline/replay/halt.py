@@ -123,5 +123,5 @@ class Halt:
         try:
             self._look(self)
         except Over:
-            self._pool.progress.hush()  # what was broken off is judged as that: nobody asked
+            self._pool.progress.mute()  # what was broken off is judged as that: nobody asked
             raise

@@ -9,7 +9,7 @@ from typing import Any, get_args
 import pytest
 
 from fenceline.core import trust
-from fenceline.core.project import TOPOLOGIES, TOPOLOGIES_INI, Project, project_here
+from fenceline.core.project import TOPOLOGIES, TOPOLOGIES_INI, Project, current_project
 from fenceline.machines import drivers
 from fenceline.model.release import Release
 
@@ -91,7 +91,7 @@ def project_of(config: pytest.Config) -> Project:
     """The project that pytest runs in; for features from elsewhere, which have no settings, the one that the user
     stands in: pytest's root is then whatever folder has both."""
     if config.inipath is None and not config.getoption("rootdir"):
-        return project_here(config.invocation_params.dir)
+        return current_project(config.invocation_params.dir)
     return Project.of(config.rootpath, config.getini(TOPOLOGIES_INI))
 
 

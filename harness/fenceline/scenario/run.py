@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from fenceline.core.code import code_key
+from fenceline.core.code_hash import code_key
 from fenceline.core.disk_space import DiskFullError, is_caused_by_full_disk, is_full
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.core.interrupts import uninterrupted

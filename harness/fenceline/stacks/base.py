@@ -7,7 +7,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
-from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, MachineError, Unreadable
+from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, MachineError, UnreadableOutput
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Session
 from fenceline.model.topology import Topology
@@ -215,14 +215,14 @@ class SessionStack(ABC):
         """What it is that nobody told: the cluster's silence, where those who were asked can be reached. What was told
         and can't be read is our own trouble."""
         deaf = [name for name, error in failed.items() if not self._is_heard(name, error)]
-        heard = () if any(isinstance(error, Unreadable) for error in failed.values()) else tuple(
+        heard = () if any(isinstance(error, UnreadableOutput) for error in failed.values()) else tuple(
             name for name in failed if name not in deaf)
         detail = "\n".join(error.message for error in failed.values())
         return ClusterSilent(nobody, detail, heard, tuple(deaf)) if heard else ClusterError(nobody, detail)
 
     def _is_heard(self, node: str, error: FencelineError) -> bool:
         """Whether ``error`` is the cluster software's own: SSH works, and something else does run on ``node``."""
-        if isinstance(error, (MachineError, Unreadable)):
+        if isinstance(error, (MachineError, UnreadableOutput)):
             return False
         try:
             self._sessions[node].run("true", within=_HEARD_WITHIN * self._slowdown)

@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from fenceline.core.errors import Unreadable
+from fenceline.core.errors import UnreadableOutput
 from fenceline.model.topology import Topology
 from fenceline.stacks.sections import ADDRESSES, addresses
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
@@ -38,11 +38,11 @@ def parse(node: str, text: str) -> MemberStatus:
     told, *rest = text.split("\n-- ")
     sections = {name: body for name, _, body in (part.partition("\n") for part in rest)}
     if set(sections) != {"health", "addresses"}:
-        raise Unreadable(f"{node}: no status of Patroni", text[:500])
+        raise UnreadableOutput(f"{node}: no status of Patroni", text[:500])
     try:
         cluster = json.loads(told) if told.strip().startswith("{") else {}
     except ValueError as error:
-        raise Unreadable(f"{node}: Patroni's answer is no JSON: {error}", told[:500]) from error
+        raise UnreadableOutput(f"{node}: Patroni's answer is no JSON: {error}", told[:500]) from error
     members = cluster.get("members", [])
     return MemberStatus("members" in cluster, '"true"' in sections["health"],
                         next((one["name"] for one in members if one.get("role") in ("leader", "standby_leader")), None),

@@ -14,7 +14,7 @@ from fenceline.cli.commands.cluster import end_as_by_ctrl_c, say
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.errors import FencelineError, HostError
-from fenceline.core.project import Project, project_here
+from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
     from fenceline.chaos.episode import Stage
@@ -84,7 +84,7 @@ def run(args: argparse.Namespace) -> int:
     from fenceline.model.load import load_topology, name_for_schedules
     from fenceline.report.history import NAME
 
-    project = project_here()
+    project = current_project()
     topology = load_topology(args.topology, project.topologies)
     repertoire = Repertoire(topology, load_profile(args.profile, profiles_of(project)), args.service, args.profile,
                             known_as=name_for_schedules(args.topology, project.topologies))
@@ -172,7 +172,7 @@ def replay(args: argparse.Namespace) -> int:
     from fenceline.chaos.schedule import check, topology_of
     from fenceline.report.history import NAME
 
-    project, schedule = project_here(), schedule_in(args.schedule)
+    project, schedule = current_project(), schedule_in(args.schedule)
     check(schedule, topology_of(schedule, project.topologies), args.schedule)
     folder, outcomes, status = base_of(project, args.output, "replay"), [], 0
     try:
@@ -199,7 +199,7 @@ def schedule_in(name: str) -> Schedule:
     from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
     from fenceline.model.run_folder import run_file
 
-    path, project = Path(name), project_here()
+    path, project = Path(name), current_project()
     if path.suffix == ".feature":
         raise ChaosError(f"{name}: play the scenario first (pytest {name} -k WORD), then name its run folder")
     file = run_file(path, SCHEDULE) if path.is_dir() else path
@@ -240,7 +240,7 @@ def coverage(args: argparse.Namespace) -> int:
     from fenceline.report.coverage import coverage_svg, coverage_text
     from fenceline.report.history import NAME
 
-    project = project_here()
+    project = current_project()
     path = Path(args.history) if args.history else project.runs.parent / NAME
     if not path.is_file():
         raise ChaosError(f"{path}: there is no history yet: fenceline chaos run fills it, or name one with --history")
@@ -274,7 +274,7 @@ def shrink(args: argparse.Namespace) -> int:
     from fenceline.machines.drivers import is_repeatable
     from fenceline.report.history import NAME
 
-    project, schedule = project_here(), schedule_in(args.schedule)
+    project, schedule = current_project(), schedule_in(args.schedule)
     topology = topology_of(schedule, project.topologies)
     check(schedule, topology, args.schedule)
     folder = base_of(project, args.output, "shrink")

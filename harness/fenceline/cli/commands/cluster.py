@@ -13,7 +13,7 @@ from typing import Any
 from fenceline.cli.commands.show import judgement_text, status_text
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, HostError
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 from fenceline.lab import control
 
 _STEP_WITHIN = 7 * 86400.0  # s of real time; Ctrl-C ends the wait before
@@ -22,7 +22,7 @@ _LOOK_AGAIN = 0.2  # s between two looks at a console
 
 def runs_dir(chosen: str | None) -> Path:
     """Where run folders go: where pytest puts them."""
-    return Path(chosen).absolute() if chosen else project_here().runs
+    return Path(chosen).absolute() if chosen else current_project().runs
 
 
 def end_as_by_ctrl_c() -> None:
@@ -48,7 +48,7 @@ def up(args: argparse.Namespace) -> int:
     from fenceline.observe.targets import all_targets
     from fenceline.scenario.run import Run
 
-    topology = load_topology(args.topology, project_here().topologies)
+    topology = load_topology(args.topology, current_project().topologies)
     name = control.checked_name(args.name or topology.name)
     taken = [entry for entry in control.living() if entry.name == name]
     if taken:

@@ -68,7 +68,7 @@ def fault_class(name: str) -> type:
     from fenceline.faults import FAULTS
 
     if name not in FAULTS:
-        raise FaultError(f"{FAULTS.unknown(name)} (see `fenceline fault list`)")
+        raise FaultError(f"{FAULTS.unknown_message(name)} (see `fenceline fault list`)")
     return FAULTS[name]
 
 

@@ -14,7 +14,7 @@ from typing import Any
 from fenceline.cli.commands.cluster import say
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 
 
 def certificates(args: argparse.Namespace) -> int:
@@ -66,7 +66,7 @@ def worker(args: argparse.Namespace) -> int:
     except (OSError, ValueError) as error:
         raise unreachable(args.scheduler, error) from error
     _prepare_host()
-    open_here(identity(), worker_command(args.driver, project_here().runs.parent / NAME), args.clusters)
+    open_here(identity(), worker_command(args.driver, current_project().runs.parent / NAME), args.clusters)
 
     async def serve() -> None:
         # A worker listens too. Without TLS it must do so on loopback only.

@@ -7,7 +7,7 @@ from datetime import datetime
 
 from fenceline.cli.commands.cluster import absolute, say
 from fenceline.core.errors import HostError
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 from fenceline.lab import control
 
 
@@ -31,7 +31,7 @@ def image_build(args: argparse.Namespace) -> int:
     over = Guest(debs=absolute(args.deb))
     guests = [Guest()]
     if args.topology is not None:
-        topology = load_topology(args.topology, project_here().topologies)
+        topology = load_topology(args.topology, current_project().topologies)
         guests = topology.guests
     images = [ensure_image(say, over.over(guest)) for guest in guests if not guest.image]
     for image in dict.fromkeys(images):
@@ -48,7 +48,7 @@ def image_prune(args: argparse.Namespace) -> int:
     from fenceline.model.load import TopologyError, known_topologies, load_topology
 
     wanted = {recipe_key()}
-    for path in known_topologies(project_here().topologies):
+    for path in known_topologies(current_project().topologies):
         try:
             wanted |= {recipe_key(guest) for guest in load_topology(str(path)).guests}
         except (TopologyError, ImageError) as error:

@@ -16,7 +16,7 @@ from fenceline.core.disk_space import reporting_full_disk, require_space
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import confined, replace_file
-from fenceline.core.project import Project, project_here
+from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
     from fenceline.chaos.confirm import Kind
@@ -37,7 +37,7 @@ def nightly(args: argparse.Namespace) -> int:
     from fenceline.chaos.worker import worker_command
     from fenceline.report.history import NAME
 
-    project, plan = project_here(), load_plan(args.plan)
+    project, plan = current_project(), load_plan(args.plan)
     if args.jobs:
         plan = plan.model_copy(update={"clusters": args.jobs})
     if args.seed is not None:
@@ -116,7 +116,7 @@ def confirm(folder: Path, plan: Plan, ledger: Ledger, crew: Crew, driver: str, t
     own = ConfirmPlan(driver, plan.length, plan.disk, plan.hang)
     place = confined(folder, f"again-{driver}")
     played = Ledger(place, own)
-    played.check(project_here().topologies, [topology for topology, _ in found])
+    played.check(current_project().topologies, [topology for topology, _ in found])
     schedules = to_play((schedule for schedule, _ in found.values()), driver, times,
                         [entry.schedule for entry in played.entries()])
     say(f"what was found is played again on {driver}: {len(schedules)} episodes")

@@ -7,7 +7,7 @@ import tempfile
 from pathlib import Path
 
 from fenceline.cli.commands.cluster import runs_dir, say
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 
 DEPARTED = 1
 
@@ -21,7 +21,7 @@ def replay(args: argparse.Namespace) -> int:
 
     moment = parse_moment(args.until)
     saved = load_saved(run_folder(args.run_folder, runs_dir(args.runs_dir)).absolute())
-    project = project_here()
+    project = current_project()
     check_trust(saved, project)
     if (differing := differences(saved)) and not args.anyway:
         raise NotRepeatable(f"{saved.folder}: not what is here: " + "; ".join(differing) +

@@ -9,7 +9,7 @@ from pathlib import Path
 from fenceline.cli.commands.cluster import runs_dir, say
 from fenceline.cli.commands.show import judgement_text
 from fenceline.core.errors import FencelineError
-from fenceline.core.project import project_here
+from fenceline.core.project import current_project
 
 #: The exit status of ``judge`` for each verdict; 2 is also that of a usage error: no statement at all.
 EXIT = {"PASS": 0, "FAIL": 1, "BROKEN": 2, "INVALID": 3, "UNKNOWN": 4}
@@ -71,7 +71,7 @@ def topology_check(args: argparse.Namespace) -> int:
     status = 0
     for file in args.file:
         try:
-            topology = load_topology(file, project_here().topologies)
+            topology = load_topology(file, current_project().topologies)
         except TopologyError as error:
             say(f"fenceline: {error}")
             status = 2
@@ -97,7 +97,7 @@ def topology_list(args: argparse.Namespace) -> int:
     """Prints the project's own topologies and those that come with Fenceline."""
     from fenceline.model.load import TopologyError, known_topologies, load_topology
 
-    for path in known_topologies(project_here().topologies):
+    for path in known_topologies(current_project().topologies):
         try:
             print(f"{path.stem:<20} {load_topology(str(path)).description}".rstrip())
         except TopologyError as error:

@@ -14,7 +14,7 @@ from fenceline.cli.commands.cluster import end_as_by_ctrl_c, say
 from fenceline.cli.commands.faults import fault_class, parameters_of
 from fenceline.core.errors import HostError
 from fenceline.core.paths import replace_file
-from fenceline.core.project import Project, project_here
+from fenceline.core.project import Project, current_project
 from fenceline.faults.parameters import types_of
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ def sweep(args: argparse.Namespace) -> int:
     from fenceline.model.verdict import Verdict
     from fenceline.report.history import NAME
 
-    project = project_here()
+    project = current_project()
     plan, topology = _plan(args, project)
     base = plan.base
     folder, history = base_of(project, args.output, f"sweep-{topology.name}"), project.runs.parent / NAME

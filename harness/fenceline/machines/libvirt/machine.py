@@ -154,7 +154,7 @@ class LibvirtMachine(MachineBase):
             try:
                 return create()
             except libvirt.libvirtError as error:
-                if "already being removed" not in str(error) or deadline.is_over:
+                if "already being removed" not in str(error) or deadline.has_passed:
                     raise
             HOST_CLOCK.sleep(0.01)
 
@@ -242,7 +242,7 @@ class LibvirtMachine(MachineBase):
             while not (run.panicked.wait(0.02) or console.says(_PANIC_WORDS)):
                 if run.gone.is_set():
                     break
-                if deadline.is_over:
+                if deadline.has_passed:
                     raise MachineError(f"{self.name} did not panic within {limit:g} s of an NMI: "
                                        "is kernel.unknown_nmi_panic off in the guest?")
             self._ended("panic", self._cut())

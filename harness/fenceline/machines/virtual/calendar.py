@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
 
-from fenceline.core.chance import derived
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import MachineError
 from fenceline.machines.virtual.cpus import Cpus
 from fenceline.machines.virtual.place import FREE_UNTIL_WORD, MESSAGE, NEVER, NOW_WORD, START, Job, Place
@@ -273,7 +273,7 @@ class Calendar:
 
     def _rank(self) -> None:
         """A machine has come, or gone."""
-        self._ranked = sorted(self.machines.values(), key=lambda machine: derived(self._seed, machine.name, 8))
+        self._ranked = sorted(self.machines.values(), key=lambda machine: derive_bytes(self._seed, machine.name, 8))
         self._due = [NEVER] * len(self._ranked)
         for rank, machine in enumerate(self._ranked):
             machine.rank = rank

@@ -15,7 +15,7 @@ import threading
 from collections import Counter, deque
 from collections.abc import Callable
 
-from fenceline.core.chance import derived
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import MachineError
 from fenceline.core.poller import Poller
 from fenceline.machines.process import keep_to_one_cpu, spare_cpus
@@ -159,7 +159,7 @@ class VirtualClock:
 
     def random_bytes(self, size: int, what: str) -> bytes:
         self._drawn[what] += 1
-        return derived(str(self.seed), f"{what} {self._drawn[what]}", size)
+        return derive_bytes(str(self.seed), f"{what} {self._drawn[what]}", size)
 
     def poller(self) -> Poller:
         return self._make_poller(self)

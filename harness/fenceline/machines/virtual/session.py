@@ -113,18 +113,18 @@ class CommandLine:
         deadline = Deadline(self.clock, within)
         with self._changed:
             while not self.is_ready:
-                if not deadline.left:
+                if not deadline.remaining_s:
                     raise MachineError(f"{self.node}: it does not serve its command line")
-                self.clock.wait(self._changed, deadline.left)
+                self.clock.wait(self._changed, deadline.remaining_s)
             asked = self.begin(command, text)
             while asked.answer is None:
                 if asked.lost:
                     raise MachineError(f"{self.node}: the connection was lost during `{command}`")
-                if not deadline.left:
-                    raise Timeout(f"{self.node}: `{command}` did not end within {within:g} s", deadline.took)
+                if not deadline.remaining_s:
+                    raise Timeout(f"{self.node}: `{command}` did not end within {within:g} s", deadline.elapsed_s)
                 if given_up is not None and given_up():
                     raise MachineError(f"{self.node}: nobody waits for `{command}` any more")
-                self.clock.wait(self._changed, deadline.left if given_up is None else min(deadline.left, _LOOK))
+                self.clock.wait(self._changed, deadline.remaining_s if given_up is None else min(deadline.remaining_s, _LOOK))
         return asked.answer
 
 

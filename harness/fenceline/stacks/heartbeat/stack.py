@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from fenceline.core.chance import derived
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import agent_parameters, seed_daemon
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Session
@@ -27,7 +27,7 @@ class HeartbeatStack(SessionStack):
                  is_reachable: Callable[[str], bool], slowdown: float = 1.0) -> None:
         super().__init__(topology, sessions, is_reachable, slowdown)
         self._bmc_password = bmc_password
-        self._secret = derived(bmc_password, "heartbeat", 20).hex()
+        self._secret = derive_bytes(bmc_password, "heartbeat", 20).hex()
         self._moved: dict[str, str] = {}
         self._on_standby: set[str] = set()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from fenceline.core.errors import Unreadable
+from fenceline.core.errors import UnreadableOutput
 from fenceline.model.topology import Resource, Topology
 from fenceline.stacks.heartbeat.config import preferred, resources
 from fenceline.stacks.sections import ADDRESSES, SOCKETS, addresses, listening_ports, split
@@ -39,7 +39,7 @@ def parse(node: str, text: str) -> NodeStatus:
     """
     words, sections = split(text)
     if not words or words[0][0] != "hb" or set(sections) != {"addresses", "mounts", "sockets"}:
-        raise Unreadable(f"{node}: no status of heartbeat", text[:500])
+        raise UnreadableOutput(f"{node}: no status of heartbeat", text[:500])
     holds = next((line[1] for line in words if line[0] == "rsc" and len(line) == 2), "unknown")
     return NodeStatus(
         node, "running" in words[0] and "stopped" not in words[0],

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from fenceline.core.errors import Unreadable
+from fenceline.core.errors import UnreadableOutput
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 from fenceline.stacks.keepalived.config import LOGS, RUN
@@ -40,7 +40,7 @@ def parse(node: str, text: str) -> DirectorStatus:
     """
     words, sections = split(text)
     if not words or words[0] not in (["running"], ["stopped"]) or set(sections) != {"addresses", "ipvs", "sockets"}:
-        raise Unreadable(f"{node}: no status of keepalived", text[:500])
+        raise UnreadableOutput(f"{node}: no status of keepalived", text[:500])
     return DirectorStatus(
         node, words[0] == ["running"], {line[1]: line[2] for line in words[1:] if len(line) == 3},
         addresses(sections["addresses"]),

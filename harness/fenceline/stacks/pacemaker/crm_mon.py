@@ -5,7 +5,7 @@ from __future__ import annotations
 from html import unescape
 from xml.etree import ElementTree as ET
 
-from fenceline.core.errors import ClusterError, Unreadable
+from fenceline.core.errors import ClusterError, UnreadableOutput
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 #: Roles of a resource to which something is being done; crm_mon calls it active, but a start may still fail.
@@ -23,14 +23,14 @@ def parse(seen_by: str, xml: str) -> ClusterState:
     try:
         root = ET.fromstring(xml)
     except ET.ParseError as error:
-        raise Unreadable(f"{seen_by}: crm_mon gave no XML: {error}", xml[:500]) from error
+        raise UnreadableOutput(f"{seen_by}: crm_mon gave no XML: {error}", xml[:500]) from error
     status = root.find("status")
     if root.tag not in ("pacemaker-result", "crm_mon") or (status is not None and status.get("code") != "0"):
         message = status.get("message", "?") if status is not None else root.tag
         raise ClusterError(f"{seen_by}: crm_mon failed: {message}")
     dc = root.find("summary/current_dc")
     if dc is None:
-        raise Unreadable(f"{seen_by}: crm_mon's XML has no summary of the DC")
+        raise UnreadableOutput(f"{seen_by}: crm_mon's XML has no summary of the DC")
     options = root.find("summary/cluster_options")
     members = tuple(
         MemberState(node.get("name", "?"), _yes(node, "online"), _yes(node, "standby"), _yes(node, "pending"),

@@ -7,8 +7,8 @@ import shlex
 from collections.abc import Callable, Mapping
 from xml.etree import ElementTree as ET
 
-from fenceline.core.chance import derived
-from fenceline.core.errors import CommandFailed, FencelineError, Unreadable
+from fenceline.core.key_derivation import derive_bytes
+from fenceline.core.errors import CommandFailed, FencelineError, UnreadableOutput
 from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Session
@@ -58,8 +58,8 @@ class PacemakerStack(SessionStack):
                  is_reachable: Callable[[str], bool], slowdown: float = 1.0) -> None:
         super().__init__(topology, sessions, is_reachable, slowdown)
         self._bmc_password = bmc_password
-        self._authkey = derived(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
-        self._remote_authkey = derived(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
+        self._authkey = derive_bytes(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
+        self._remote_authkey = derive_bytes(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
 
     def seed_member(self, node: str, seed: Seed) -> None:
         """Makes the node of ``seed`` a member that starts its cluster software at every boot."""
@@ -234,7 +234,7 @@ class PacemakerStack(SessionStack):
         out = self.command(["cibadmin", "--query"])
         match = re.search(r'<cib [^>]*\bepoch="(\d+)"', out)
         if match is None:
-            raise Unreadable(f"cibadmin printed no epoch: {out[:80]!r}")
+            raise UnreadableOutput(f"cibadmin printed no epoch: {out[:80]!r}")
         return int(match[1])
 
 
