@@ -13,7 +13,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.keepalived import MOVES
-from fenceline.config.lint.needs import NO_SERVICE
+from fenceline.config.lint.needs import HELPER_AGENTS
 
 #: Parameters that name a floating address beside the resource that brings it.
 _TOLD = {"nfsnotify": "source_host", "nfsserver": "nfs_ip", "portblock": "ip", "IPsrcaddr": "ipaddress",
@@ -197,7 +197,7 @@ def for_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             others = [other for other in cib.resources if other.top_level_id in near and other is not part]
             if kind.fullmatch(part.type.removesuffix(".service")) and any(
                     other.type in ADDRESS_AGENTS for other in others) and all(
-                    other.type in (*NO_SERVICE, *STORAGE_AGENTS, "dovecot") for other in others):
+                    other.type in (*HELPER_AGENTS, *STORAGE_AGENTS, "dovecot") for other in others):
                 yield diagnostic_at(source.at(number), message=f"{said}: nobody reaches {part.id} at the address that "
                                                  "moves with it")
 
@@ -217,7 +217,7 @@ def own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             config.cib, one)] if WEB_SERVER.match(one.type) and one.type != "haproxy" else []
         told = [(source.at(number), line) for source, number, line in numbered_lines(config.service_files) if _WEB_LISTENS.match(line)]
         if any(other.type in ADDRESS_AGENTS for other in near) and told and all(
-                other.type in (*NO_SERVICE, *STORAGE_AGENTS) for other in near) and all(
+                other.type in (*HELPER_AGENTS, *STORAGE_AGENTS) for other in near) and all(
                     _WEB_ALONE.match(line) for _, line in told):
             yield diagnostic_at(*(place for place, _ in told), message=f"{one.id} listens to its own node alone: nobody reaches "
                                                          "it at the address that moves with it")

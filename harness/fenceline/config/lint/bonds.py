@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, D
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import points
 from fenceline.config.convert.xmltree import Element
-from fenceline.config.lint.needs import NO_SERVICE
+from fenceline.config.lint.needs import HELPER_AGENTS
 
 #: Who says nothing of the role means any instance; an address for readers may follow the others on purpose.
 ANY_ROLE = ("", "started")
@@ -44,7 +44,7 @@ def _words_of(cib: Cib, constraint: Element, end: str, word: str) -> dict[str, s
 def _is_of_others(cib: Cib, unit: str, together: dict[str, set[str]]) -> bool:
     """Whether ``unit`` is the address of a service elsewhere, which is asked over the network."""
     return all(one.type in ADDRESS_AGENTS for one in cib.primitives_in[unit]) and any(
-        one.type not in (*STORAGE_AGENTS, *NO_SERVICE) for other in together.get(unit, ()) for one in cib.primitives_in.get(other, ()))
+        one.type not in (*STORAGE_AGENTS, *HELPER_AGENTS) for other in together.get(unit, ()) for one in cib.primitives_in.get(other, ()))
 
 
 def _is_found_at(cib: Cib, web: str, other: str, together: dict[str, set[str]]) -> bool:
@@ -99,7 +99,7 @@ def beside_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                 continue
             near = [part.type for name in (first, *together.get(first, ())) for part in cib.primitives_in.get(name, ())]
             is_its_own = is_address and inside and first not in cib.clones and not is_local(cib, first)
-            if is_its_own and then not in together and not set(near) & {*ADDRESS_AGENTS, *NO_SERVICE}:
+            if is_its_own and then not in together and not set(near) & {*ADDRESS_AGENTS, *HELPER_AGENTS}:
                 yield diagnostic_at(cib.at(one), message=f"{then} starts after {first}, which has no other address, and no "
                                            "colocation keeps the two on one node: where the address is, nothing may "
                                            "answer")
@@ -194,7 +194,7 @@ def of_a_replica(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             role = roles.get(clone, "").lower()
             if score > 0:
                 told.setdefault(clone, []).append((role, one))
-            elif score < 0 and role in ("master", "promoted") and types <= {*ADDRESS_AGENTS, *NO_SERVICE}:
+            elif score < 0 and role in ("master", "promoted") and types <= {*ADDRESS_AGENTS, *HELPER_AGENTS}:
                 # away from the promoted one it is with a replica, if with any; what is kept from its disk is told
                 told.setdefault(clone, []).append(("unpromoted", one))
     for clone, bonds in told.items():

@@ -11,7 +11,7 @@ from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.devices import BMCS, fences, is_pdu
-from fenceline.config.lint.numbering import exchanged
+from fenceline.config.lint.numbering import swapped_nodes
 
 _EXCHANGED = "the BMCs of {} seem to be exchanged: their addresses end as those of the nodes do, the other way round"
 
@@ -64,7 +64,7 @@ def _addresses(config: SourceConfig) -> Iterator[Diagnostic]:
     """BMCs that are numbered as the nodes are, but for two."""
     asked = {short_name(fence_targets(one)[0]): one for one in config.cib.devices
              if one.type in BMCS and len(fence_targets(one)) == 1}
-    if pair := exchanged(config, {name: _ip(one) for name, one in asked.items()}):
+    if pair := swapped_nodes(config, {name: _ip(one) for name, one in asked.items()}):
         yield diagnostic_at(*(asked[name].parameters["ip" if asked[name].value("ip") else "ipaddr"][1] for name in pair),
                  message=_EXCHANGED.format(" and ".join(pair)))
 
@@ -81,7 +81,7 @@ def of_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 told.setdefault(name, set()).add(words[3])
                 places.setdefault(name, []).append(one.at(line))
     asked = {name: next(iter(addresses)) for name, addresses in told.items() if len(addresses) == 1}
-    if pair := exchanged(config, asked):
+    if pair := swapped_nodes(config, asked):
         yield diagnostic_at(*(place for name in pair for place in places[name]), message=_EXCHANGED.format(" and ".join(pair)))
     for one, other in combinations(asked, 2):
         if asked[one] == asked[other]:

@@ -9,7 +9,7 @@ from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.needs import NO_SERVICE, torn_groups
+from fenceline.config.lint.needs import HELPER_AGENTS, misspelled_groups
 
 #: crm cluster init makes an admin-ip, which needs nothing.
 _FOR_PEOPLE = re.compile("adm|mgmt|manag|hawk|monitor", re.IGNORECASE)
@@ -19,23 +19,23 @@ def _alone(cib: Cib) -> list[Primitive]:
     """Resources with nothing else in their group, and in no clone, that no constraint names, not even by a
     location."""
     placed = {name for one in cib.constraints("rsc_location") for name in cib.location_targets(one)}
-    torn = torn_groups(cib)  # that is told
+    torn = misspelled_groups(cib)  # that is told
     return [one for one in cib.resources if one.clone is None and len(cib.primitives_in[one.top_level_id]) == 1 and not one.is_remote
             and one.top_level_id not in torn and not {one.id, one.top_level_id} & (cib.constrained_ids | placed)]
 
 
 def _lacks(cib: Cib, one: Primitive, group: list[Primitive], proxied: bool) -> str:
     """What ``group`` is without, which ``one`` would be; "" where it needs nothing of the kind."""
-    services = [part for part in group if part.type not in (*STORAGE_AGENTS, *NO_SERVICE)]
+    services = [part for part in group if part.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)]
     if one.type in ADDRESS_AGENTS:
-        has = any(part.type in (*ADDRESS_AGENTS, *NO_SERVICE) for part in group)
+        has = any(part.type in (*ADDRESS_AGENTS, *HELPER_AGENTS) for part in group)
         if any(part.value("ip") == one.value("ip") for part in group) or (has and _FOR_PEOPLE.search(one.id)):
             return ""  # it is there twice, or it is that of the cluster's own pages
         return "" if not services else "an address" if not has else "this address, though another one"
     if one.type == "iscsi":
         disks = [part for part in group if part.value("device").startswith("/dev/") or part.type == "LVM-activate"]
         return "the disk that it mounts" if disks and not any(part.type in ("iscsi", "drbd") for part in group) else ""
-    if one.type in (*STORAGE_AGENTS, *NO_SERVICE):
+    if one.type in (*STORAGE_AGENTS, *HELPER_AGENTS):
         return ""
     waits = any(part.type in ADDRESS_AGENTS for part in group) and any(part.type == "Filesystem" for part in group)
     proxies = services and all(WEB_SERVER.match(part.type) for part in services)

@@ -14,7 +14,7 @@ from fenceline.config.convert.advised import ADVISED
 from fenceline.config.convert.cibvalues import seconds
 from fenceline.config.lint.checks import DAEMONS
 from fenceline.config.lint.devices import BMCS
-from fenceline.config.lint.needs import mounted_on
+from fenceline.config.lint.needs import mount_point
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.storage import mounted_folders
 
@@ -71,7 +71,7 @@ def agents_folders(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A path that an agent is told, a letter away from the folder that is mounted beside it."""
     cib = config.cib
     told = {place for one in RULES["not-on-its-disk"](config, budget) for place in one.locations}
-    mounts = {folder: one for one in cib.resources if len(folder := mounted_on(one)) > 3}
+    mounts = {folder: one for one in cib.resources if len(folder := mount_point(one)) > 3}
     for mount, brings in mounts.items():
         place = brings.parameters["pool" if brings.type == "ZFS" else "directory"][1]
         wrong = [(one.id, value, its) for one in cib.primitives_in[brings.top_level_id] if one is not brings

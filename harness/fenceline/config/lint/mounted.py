@@ -10,7 +10,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
 from fenceline.config.convert.volumes import volume_of
-from fenceline.config.lint.paths import data, is_under
+from fenceline.config.lint.paths import data_directories, is_under
 from fenceline.config.lint.storage import mounts
 
 #: Who writes to a disk beside it, as old clusters call him.
@@ -61,7 +61,7 @@ def read_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in config.cib.resources if config.cib else ():
         if one.type != "Filesystem" or "ro" not in re.split(r"[\s,]+", one.value("options")):
             continue
-        writes = [other.id for other, _, folder, _ in data(config) if is_under(folder, one.value("directory"))
+        writes = [other.id for other, _, folder, _ in data_directories(config) if is_under(folder, one.value("directory"))
                   and (other.type != "exportfs" or "rw" in re.split(r"[\s,]+", other.value("options")))]
         if writes:
             yield diagnostic_at(one.parameters["options"][1], message=f"{one.id} is mounted read-only, and {writes[0]} writes there: "

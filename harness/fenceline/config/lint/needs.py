@@ -1,4 +1,7 @@
-"""What is on a disk needs that disk: told by paths and devices, whatever the constraints say of it."""
+"""Dependencies between resources, and rules for constraints and groups that ignore them.
+
+The dependencies are derived from paths and devices, not from the constraints.
+"""
 
 from __future__ import annotations
 
@@ -13,217 +16,224 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.volumes import volume_of
 
-#: What needs no file system, or is there for its sake.
-NO_SERVICE = ("IPaddr2", "IPaddr", "IPsrcaddr", "IPv6addr", "MailTo", "portblock", "SendArp", "VIPArip", "Delay",
+#: Agents that need no file system, or that only help to provide one.
+HELPER_AGENTS = ("IPaddr2", "IPaddr", "IPsrcaddr", "IPv6addr", "MailTo", "portblock", "SendArp", "VIPArip", "Delay",
               "Raid1", "aws-vpc-move-ip", "awsvip", "awseip", "azure-lb", "gcp-vpc-move-vip", "rpcbind", "iscsid",
               "multipathd", "attribute", "Dummy", "anything")
-_TOLD = "Pacemaker Explained, constraints: order and colocation"
-#: {an agent: (its parameter, the agent that must be there first, what that one calls the same)}
-_FIRST = {"iSCSILogicalUnit": ("target_iqn", "iSCSITarget", "iqn"), "IPsrcaddr": ("ipaddress", "IPaddr2", "ip"),
+_CONSTRAINTS_REFERENCE = "Pacemaker Explained, constraints: order and colocation"
+#: {agent: (its parameter, the agent that must start first, that agent's parameter with the same value)}
+_PREREQUISITES = {"iSCSILogicalUnit": ("target_iqn", "iSCSITarget", "iqn"), "IPsrcaddr": ("ipaddress", "IPaddr2", "ip"),
           "Route": ("source", "IPaddr2", "ip"),
-          "named": ("monitor_ip", "IPaddr2", "ip")}  # its start waits until it answers there
+          "named": ("monitor_ip", "IPaddr2", "ip")}  # its start waits for an answer at that address
 
 
-def mounted_on(one: Primitive) -> str:
-    """The folder that ``one`` brings; "" for none. A pool of ZFS is mounted by its name, where nobody says
-    otherwise."""
-    pool = one.value("pool") if one.type == "ZFS" else ""
-    folder = one.value("directory") if one.type == "Filesystem" else f"/{pool}" if pool else ""
-    return folder.rstrip("/")
+def mount_point(resource: Primitive) -> str:
+    """Return the directory on which a resource mounts a file system, or "" if it mounts none.
+
+    A ZFS pool is assumed to use its default mount point, ``/<pool>``.
+    """
+    pool = resource.value("pool") if resource.type == "ZFS" else ""
+    directory = resource.value("directory") if resource.type == "Filesystem" else f"/{pool}" if pool else ""
+    return directory.rstrip("/")
 
 
-def needs(cib: Cib) -> Iterator[tuple[Primitive, Primitive]]:
-    """(a resource, another one that must be there before it, on the same node)."""
-    mounted = [one for one in cib.resources if len(mounted_on(one)) > 2]
-    for one in cib.resources:
-        if one.type in ("Filesystem", "iSCSILogicalUnit", "crypt"):
-            yield from ((one, other) for other in _below(cib, one))
-        yield from ((one, other) for other in _locks(cib, one))
-        mine, type_, its = _FIRST.get(one.type, ("", "", ""))
-        yield from ((one, other) for other in cib.resources if mine and other.type == type_ and one.value(mine)
-                    and one.value(mine) == other.value(its))
-        words = [value for name, (value, _) in one.parameters.items() if name != "device"]
-        for other in mounted:
-            where = re.escape(mounted_on(other))
-            if other is not one and any(re.search(rf"(?<![\w/.-]){where}/" if one.type == "Filesystem" else
-                                                  rf"(?<![\w/.-]){where}(?![\w.-])", word) for word in words):
-                yield one, other
+def dependencies(cib: Cib) -> Iterator[tuple[Primitive, Primitive]]:
+    """Yield (resource, prerequisite) pairs. The prerequisite must run first, on the same node."""
+    mounts = [resource for resource in cib.resources if len(mount_point(resource)) > 2]
+    for resource in cib.resources:
+        if resource.type in ("Filesystem", "iSCSILogicalUnit", "crypt"):
+            yield from ((resource, prerequisite) for prerequisite in _device_providers(cib, resource))
+        yield from ((resource, prerequisite) for prerequisite in _lock_managers(cib, resource))
+        parameter, prerequisite_type, prerequisite_parameter = _PREREQUISITES.get(resource.type, ("", "", ""))
+        yield from ((resource, prerequisite) for prerequisite in cib.resources if parameter and prerequisite.type == prerequisite_type and resource.value(parameter)
+                    and resource.value(parameter) == prerequisite.value(prerequisite_parameter))
+        values = [value for name, (value, _) in resource.parameters.items() if name != "device"]
+        for prerequisite in mounts:
+            pattern = re.escape(mount_point(prerequisite))
+            if prerequisite is not resource and any(re.search(rf"(?<![\w/.-]){pattern}/" if resource.type == "Filesystem" else
+                                                  rf"(?<![\w/.-]){pattern}(?![\w.-])", text) for text in values):
+                yield resource, prerequisite
 
 
-def _locks(cib: Cib, one: Primitive) -> list[Primitive]:
-    """Who keeps the locks that ``one`` needs: DLM those of a cluster's file system, lvmlockd those of a volume."""
-    wanted = {"lvmlockd": "controld", "clvm": "controld", "o2cb": "controld"}.get(one.type, "")
-    if one.value("vg_access_mode") == "lvmlockd":
-        wanted = "lvmlockd"
-    elif one.type == "Filesystem" and one.value("fstype") in CLUSTER_FILESYSTEMS:
-        wanted = "controld"
-    return [other for other in cib.resources if other.type == wanted][:1]
+def _lock_managers(cib: Cib, resource: Primitive) -> list[Primitive]:
+    """Return the lock manager that a resource needs: DLM for a cluster file system, lvmlockd for a shared volume."""
+    agent = {"lvmlockd": "controld", "clvm": "controld", "o2cb": "controld"}.get(resource.type, "")
+    if resource.value("vg_access_mode") == "lvmlockd":
+        agent = "lvmlockd"
+    elif resource.type == "Filesystem" and resource.value("fstype") in CLUSTER_FILESYSTEMS:
+        agent = "controld"
+    return [other for other in cib.resources if other.type == agent][:1]
 
 
-def _below(cib: Cib, mount: Primitive) -> list[Primitive]:
-    """What makes the device of ``mount``, or of an iSCSI target's unit: its volume group, its replica, an array, or
-    who knows its key."""
-    device = mount.value("device") or mount.value("path") or mount.value("encrypted_dev")
+def _device_providers(cib: Cib, consumer: Primitive) -> list[Primitive]:
+    """Return the resource that provides the device of a file system, an iSCSI LUN or an encrypted volume.
+
+    The provider is a volume group, a DRBD resource, a RAID array or a crypt resource. The list has at most one item.
+    """
+    device = consumer.value("device") or consumer.value("path") or consumer.value("encrypted_dev")
     if not device.startswith("/dev/"):
         return []
-    made = [one for one in cib.resources if one is not mount and device in (
-        one.value("md_dev"), one.value("raiddev"), f"/dev/mapper/{one.value('crypt_dev')}")]
-    if made:
-        return made[:1]
+    providers = [resource for resource in cib.resources if resource is not consumer and device in (
+        resource.value("md_dev"), resource.value("raiddev"), f"/dev/mapper/{resource.value('crypt_dev')}")]
+    if providers:
+        return providers[:1]
     group, volume = volume_of(device)
-    groups = [one for one in cib.resources if group and one.type in ("LVM", "LVM-activate")
-              and group == (one.value("vgname") or one.value("volgrpname"))]
-    volumes = [one for one in groups if one.value("lvname") == volume]
+    groups = [resource for resource in cib.resources if group and resource.type in ("LVM", "LVM-activate")
+              and group == (resource.value("vgname") or resource.value("volgrpname"))]
+    volumes = [resource for resource in groups if resource.value("lvname") == volume]
     if device.startswith("/dev/drbd"):
-        mirrors = [one for one in cib.resources if one.agent == "ocf:linbit:drbd" and one.clone is not None]
-        named = re.match(r"/dev/drbd/by-res/([^/]+)", device)
-        if named:
-            mirrors = [one for one in mirrors if one.value("drbd_resource") == named[1]]
-        return mirrors if len(mirrors) == 1 else []
+        drbd_resources = [resource for resource in cib.resources if resource.agent == "ocf:linbit:drbd" and resource.clone is not None]
+        by_resource = re.match(r"/dev/drbd/by-res/([^/]+)", device)
+        if by_resource:
+            drbd_resources = [resource for resource in drbd_resources if resource.value("drbd_resource") == by_resource[1]]
+        return drbd_resources if len(drbd_resources) == 1 else []
     return volumes[:1] or groups[:1]
 
 
-def reaches(cib: Cib, tag: str, one: str, other: str) -> bool:
-    """Whether constraints lead from ``one`` to ``other``: an order only that way, a colocation either way."""
-    ties: dict[str, set[str]] = {}
-    for told in cib.constraints(tag):
-        if tag == "rsc_colocation" and points(told.get("score", "INFINITY")) <= 0:
+def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
+    """Return whether a chain of constraints leads from the unit ``start`` to the unit ``target``.
+
+    Args:
+        tag: ``rsc_order``, which is followed from ``then`` to ``first``, or ``rsc_colocation``, which is followed in
+            both directions.
+    """
+    edges: dict[str, set[str]] = {}
+    for constraint in cib.constraints(tag):
+        if tag == "rsc_colocation" and points(constraint.get("score", "INFINITY")) <= 0:
             continue
-        if tag == "rsc_order" and (told.get("kind", "Mandatory").lower() != "mandatory"
-                                   or told.get("score", "INFINITY") == "0"):
-            continue  # where the two are on different nodes, or start at different times, it says nothing
-        for mine, its in cib.dependencies(told):
-            ties.setdefault(mine, set()).add(its)
+        if tag == "rsc_order" and (constraint.get("kind", "Mandatory").lower() != "mandatory"
+                                   or constraint.get("score", "INFINITY") == "0"):
+            continue  # an optional order applies only when both start in the same transition
+        for dependent, dependency in cib.dependencies(constraint):
+            edges.setdefault(dependent, set()).add(dependency)
             if tag == "rsc_colocation":
-                ties.setdefault(its, set()).add(mine)
-    seen, rest = {one}, [one]
-    for name in rest:  # grows as it goes
-        rest += [its for its in ties.get(name, ()) if its not in seen]
-        seen |= ties.get(name, set())
-    return other in seen
+                edges.setdefault(dependency, set()).add(dependent)
+    seen, queue = {start}, [start]
+    for name in queue:  # the queue grows during the loop
+        queue += [dependency for dependency in edges.get(name, ()) if dependency not in seen]
+        seen |= edges.get(name, set())
+    return target in seen
 
 
 @cib_rule("group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_TAKEOVER)
-def out_of_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What is on a disk stands before it in their group."""
+def group_out_of_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A group starts a resource before the storage or other resource that it needs."""
     cib = config.cib
-    told = list(needs(cib)) + [(one, other) for one in cib.resources for other in cib.primitives_in.get(one.top_level_id, ())
-                               if (one.type in ("mdraid", "Raid1") and other.type == "iscsi")
-                               or (one.type == "Filesystem" and other.type == "iscsi"
-                                   and one.value("device").startswith("/dev/"))
-                               or (other.type == "CTDB" and re.fullmatch(r"[sn]mbd?|samba|winbindd?", one.type))]
-    for members in {one.top_level_id: cib.primitives_in[one.top_level_id] for one in cib.resources}.values():
-        groups = [one for one in members if one.type in ("LVM", "LVM-activate")]
-        logins = [one for one in members if one.type == "iscsi"]
-        # one that comes later may be the group on these disks
-        if groups and logins and members.index(groups[-1]) < members.index(logins[0]):
-            told.append((groups[-1], logins[0]))
-    early = {one.id for one, _ in told}
-    hasty: dict[str, list[Primitive]] = {}  # what comes too late is one mistake, whoever needs it
-    for one, other in dict.fromkeys((one.id, other.id) for one, other in told):
-        unit = next((members for name, members in cib.primitives_in.items() if {one, other} <= {part.id for part in members}),
-                    [])
-        names = [part.id for part in unit]
-        if names and names.index(one) < names.index(other):
-            hasty.setdefault(other, [unit[names.index(other)]]).append(unit[names.index(one)])
-    for other, (later, *those) in hasty.items():
-        how = "is mounted" if those[0].type == "Filesystem" else "starts"
-        # the group's own line says the order, where it has one
-        yield diagnostic_at(*(one.location for one in those), later.location, *(cib.at(outer) for outer in later.parents[:1]),
-                 message=f"{' and '.join(one.id for one in those)} {how} before {other}, which it needs")
-    for outer in (one for one in cib.root.walk() if one.tag == "group"):
-        members = cib.primitives_in.get(outer.get("id"), [])
-        mounts = [index for index, part in enumerate(members) if part.type in ("Filesystem", "ZFS")]
-        services = [index for index, part in enumerate(members) if part.type not in (*STORAGE_AGENTS, *NO_SERVICE)]
-        if mounts and services and services[-1] < mounts[0] and not early & {members[index].id for index in services}:
+    pairs = list(dependencies(cib)) + [(resource, prerequisite) for resource in cib.resources for prerequisite in cib.primitives_in.get(resource.top_level_id, ())
+                               if (resource.type in ("mdraid", "Raid1") and prerequisite.type == "iscsi")
+                               or (resource.type == "Filesystem" and prerequisite.type == "iscsi"
+                                   and resource.value("device").startswith("/dev/"))
+                               or (prerequisite.type == "CTDB" and re.fullmatch(r"[sn]mbd?|samba|winbindd?", resource.type))]
+    for members in {resource.top_level_id: cib.primitives_in[resource.top_level_id] for resource in cib.resources}.values():
+        volume_groups = [member for member in members if member.type in ("LVM", "LVM-activate")]
+        logins = [member for member in members if member.type == "iscsi"]
+        # An earlier volume group may be on other disks, so only the last one counts.
+        if volume_groups and logins and members.index(volume_groups[-1]) < members.index(logins[0]):
+            pairs.append((volume_groups[-1], logins[0]))
+    dependent_ids = {resource.id for resource, _ in pairs}
+    # One late prerequisite is one diagnostic, however many resources need it.
+    late_prerequisites: dict[str, list[Primitive]] = {}
+    for dependent_id, prerequisite_id in dict.fromkeys((resource.id, needed.id) for resource, needed in pairs):
+        unit = next((members for members in cib.primitives_in.values()
+                     if {dependent_id, prerequisite_id} <= {member.id for member in members}), [])
+        names = [member.id for member in unit]
+        if names and names.index(dependent_id) < names.index(prerequisite_id):
+            late_prerequisites.setdefault(prerequisite_id, [unit[names.index(prerequisite_id)]]).append(unit[names.index(dependent_id)])
+    for prerequisite_id, (prerequisite, *dependents) in late_prerequisites.items():
+        verb = "is mounted" if dependents[0].type == "Filesystem" else "starts"
+        # In crm syntax the group has a line of its own, which defines the order.
+        yield diagnostic_at(*(dependent.location for dependent in dependents), prerequisite.location, *(cib.at(group) for group in prerequisite.parents[:1]),
+                 message=f"{' and '.join(dependent.id for dependent in dependents)} {verb} before {prerequisite_id}, which it needs")
+    for group in (element for element in cib.root.walk() if element.tag == "group"):
+        members = cib.primitives_in.get(group.get("id"), [])
+        mounts = [index for index, member in enumerate(members) if member.type in ("Filesystem", "ZFS")]
+        services = [index for index, member in enumerate(members) if member.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)]
+        if mounts and services and services[-1] < mounts[0] and not dependent_ids & {members[index].id for index in services}:
             yield diagnostic_at(*(members[index].location for index in services), members[mounts[0]].location,
-                     message=f"{' and '.join(members[index].id for index in services)} before {members[mounts[0]].id} is "
-                          "mounted, and nothing starts after it")
+                     message=f"{' and '.join(members[index].id for index in services)} starts before {members[mounts[0]].id} is mounted, and no application starts after the mount")
 
 
 @cib_rule("address-before-exports", "Red Hat, Configuring an active/passive NFS server: the address starts after the "
           "exports", SHOWN_BY_TAKEOVER)
-def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Clients that ask at the address, and are told that there is no such file system."""
+def address_before_exports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The address of an NFS server starts before its exports, so clients get stale file handles."""
     for name, members in config.cib.primitives_in.items():
-        exports = [index for index, one in enumerate(members) if one.type == "exportfs"]
-        early = [one for one in members[:exports[0] if exports else 0] if one.type in ADDRESS_AGENTS]
-        # until portblock lets them, nobody asks
-        if early and name == members[0].top_level_id and not any(one.type == "portblock" for one in members):
-            yield diagnostic_at(*(one.location for one in early), members[exports[0]].location,
-                     message=f"{' and '.join(one.id for one in early)} before {members[exports[0]].id}: in a failover "
-                          "clients ask before anything is exported, and get a stale file handle")
+        exports = [index for index, member in enumerate(members) if member.type == "exportfs"]
+        addresses = [member for member in members[:exports[0] if exports else 0] if member.type in ADDRESS_AGENTS]
+        # portblock keeps clients out until the exports are ready.
+        if addresses and name == members[0].top_level_id and not any(member.type == "portblock" for member in members):
+            yield diagnostic_at(*(member.location for member in addresses), members[exports[0]].location,
+                     message=f"{' and '.join(member.id for member in addresses)} starts before {members[exports[0]].id}: during a failover, clients connect before anything is exported and get a stale file handle")
 
 
-def torn_groups(cib: Cib) -> dict[str, str]:
-    """{a group: another one that has more in it, and nearly the same name}, where nothing binds the first."""
-    names = [one.get("id") for one in cib.root.walk() if one.tag == "group"]
-    bound = {name for one in cib.constraints("rsc_colocation", "rsc_order") for pair in cib.dependencies(one) for name in pair}
-    found = {}
+def misspelled_groups(cib: Cib) -> dict[str, str]:
+    """Return {group: the group that was probably meant} for groups whose name looks like a typo.
+
+    Such a group has no constraints, and a larger group has nearly the same name.
+    """
+    names = [element.get("id") for element in cib.root.walk() if element.tag == "group"]
+    constrained = {name for constraint in cib.constraints("rsc_colocation", "rsc_order") for pair in cib.dependencies(constraint) for name in pair}
+    intended = {}
     for name in names:
-        # numbers tell groups apart on purpose
-        like = intended_name(name, [other for other in names if other != name and (
+        # Names that differ in a number are different on purpose.
+        similar = intended_name(name, [other for other in names if other != name and (
             re.findall(r"\d+", other) == re.findall(r"\d+", name) or sorted(other) == sorted(name))])
-        if like and name not in bound and len(cib.primitives_in.get(name, ())) < len(cib.primitives_in.get(like, ())):
-            found[name] = like
-    return found
+        if similar and name not in constrained and len(cib.primitives_in.get(name, ())) < len(cib.primitives_in.get(similar, ())):
+            intended[name] = similar
+    return intended
 
 
 @cib_rule("group-torn", "Pacemaker Explained, groups; pcs(8), resource create --group", SHOWN_BY_TAKEOVER)
-def torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A resource in a group that is called nearly as the others' is: it is bound to nothing."""
+def group_torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A typo in a group name separates a resource from the rest of its group."""
     cib = config.cib
-    for name, like in torn_groups(cib).items():
-        mine = cib.primitives_in[name]
-        yield diagnostic_at(*(part.location for part in mine), message=f"{', '.join(part.id for part in mine)} is in the group {name}, "
-                                                      f"and the others are in {like}: it may be on another node than "
-                                                      "they are")
+    for name, intended in misspelled_groups(cib).items():
+        members = cib.primitives_in[name]
+        yield diagnostic_at(*(member.location for member in members), message=f"{', '.join(member.id for member in members)} is in the group {name}, but the other resources are in {intended}: it may run on a different node")
 
 
-@cib_rule("disk-not-bound", _TOLD, SHOWN_BY_TAKEOVER)
-def not_bound(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Neither together nor one after the other: what only one of them says has rules of its own."""
+@cib_rule("disk-not-bound", _CONSTRAINTS_REFERENCE, SHOWN_BY_TAKEOVER)
+def disk_not_bound(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A resource has no constraint on the storage that it needs, or the order is reversed.
+
+    Other rules report an order without a colocation, and a colocation without an order.
+    """
     cib, seen = config.cib, set()
-    alone: dict[str, list[Primitive]] = {}
-    apart = [set(pair) for pair in torn_groups(cib).items()]
-    for one, other in needs(cib):
-        if one.top_level_id == other.top_level_id or (one.top_level_id, other.top_level_id) in seen or {one.top_level_id, other.top_level_id} in apart:
+    unconstrained: dict[str, list[Primitive]] = {}
+    misspelled_pairs = [set(pair) for pair in misspelled_groups(cib).items()]
+    for resource, prerequisite in dependencies(cib):
+        if resource.top_level_id == prerequisite.top_level_id or (resource.top_level_id, prerequisite.top_level_id) in seen or {resource.top_level_id, prerequisite.top_level_id} in misspelled_pairs:
             continue
-        seen.add((one.top_level_id, other.top_level_id))
-        if reaches(cib, "rsc_order", other.top_level_id, one.top_level_id) and not reaches(cib, "rsc_order", one.top_level_id, other.top_level_id):
-            place = next((cib.at(told) for told in cib.constraints("rsc_order")
-                          if (other.top_level_id, one.top_level_id) in cib.dependencies(told)), one.location)
-            yield diagnostic_at(place, message=f"{other.id} waits for {one.id}, which needs it: the order is the wrong way round, "
-                                 "and it starts without that, if at all")
-        elif not any(reaches(cib, tag, one.top_level_id, other.top_level_id) for tag in ("rsc_order", "rsc_colocation")):
-            alone.setdefault(other.id, [other]).append(one)
-    for other, *those in alone.values():
-        # where several need it, it is the one that was forgotten
-        yield diagnostic_at(*(one.location for one in ((other, *those) if len(those) > 1 else (*those, other))),
-                 message=f"{' and '.join(one.id for one in those)} needs {other.id}, and no constraint says so: it may be "
-                      "on another node, and start before it")
+        seen.add((resource.top_level_id, prerequisite.top_level_id))
+        if is_constrained_to(cib, "rsc_order", prerequisite.top_level_id, resource.top_level_id) and not is_constrained_to(cib, "rsc_order", resource.top_level_id, prerequisite.top_level_id):
+            location = next((cib.at(order) for order in cib.constraints("rsc_order")
+                          if (prerequisite.top_level_id, resource.top_level_id) in cib.dependencies(order)), resource.location)
+            yield diagnostic_at(location, message=f"{prerequisite.id} starts after {resource.id}, which needs it: the order is the wrong way round, so {resource.id} starts without it or fails")
+        elif not any(is_constrained_to(cib, tag, resource.top_level_id, prerequisite.top_level_id) for tag in ("rsc_order", "rsc_colocation")):
+            unconstrained.setdefault(prerequisite.id, [prerequisite]).append(resource)
+    for prerequisite, *dependents in unconstrained.values():
+        # If several resources need it, the prerequisite is the one that was forgotten: report it first.
+        yield diagnostic_at(*(resource.location for resource in ((prerequisite, *dependents) if len(dependents) > 1 else (*dependents, prerequisite))),
+                 message=f"{' and '.join(resource.id for resource in dependents)} needs {prerequisite.id}, but no constraint says so: it may run on another node or start too early")
 
 
 @cib_rule("colocation-not-mandatory", "Pacemaker Explained, colocation: only INFINITY is mandatory", SHOWN_BY_TAKEOVER)
-def advisory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A wish, where the disk is needed."""
+def colocation_not_mandatory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A colocation with required storage or with a promoted instance has a finite score, so it is only advisory."""
     cib = config.cib
-    wanted = {(one.top_level_id, other.top_level_id) for one, other in needs(cib)}
-    mirrors = {one.top_level_id for one in cib.resources if one.agent == "ocf:linbit:drbd"}
-    firm = {pair for told in cib.constraints("rsc_colocation") if points(told.get("score", "INFINITY")) >= INFINITY
-            for pair in cib.dependencies(told)}
-    for told in cib.constraints("rsc_colocation"):
-        score = points(told.get("score", "INFINITY"))
-        for pair in cib.dependencies(told):
-            if 0 < score < INFINITY and (pair in wanted or pair[1] in mirrors) and pair not in firm:
-                yield diagnostic_at(cib.at(told), message=f"{pair[0]} is on {pair[1]}, and its colocation has the score {score}: "
-                                            "where other scores are higher, it is put on a node without its disk")
+    required = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
+    drbd_units = {resource.top_level_id for resource in cib.resources if resource.agent == "ocf:linbit:drbd"}
+    mandatory = {pair for colocation in cib.constraints("rsc_colocation") if points(colocation.get("score", "INFINITY")) >= INFINITY
+            for pair in cib.dependencies(colocation)}
+    for colocation in cib.constraints("rsc_colocation"):
+        score = points(colocation.get("score", "INFINITY"))
+        for pair in cib.dependencies(colocation):
+            if 0 < score < INFINITY and (pair in required or pair[1] in drbd_units) and pair not in mandatory:
+                yield diagnostic_at(cib.at(colocation), message=f"{pair[0]} needs {pair[1]}, but the colocation has the score {score}: a higher score can place it on a node without its disk")
                 continue
             members = cib.primitives_in.get(pair[0], ())
-            stays = sum(points(one.meta.get("resource-stickiness", ("0", ""))[0]) for one in members)
-            if 0 < score < INFINITY and score <= stays and pair not in firm and pair[0] not in cib.clones and any(
-                    one.type in ADDRESS_AGENTS for one in members) and told.get("with-rsc-role").lower() in (
+            stickiness = sum(points(resource.meta.get("resource-stickiness", ("0", ""))[0]) for resource in members)
+            if 0 < score < INFINITY and score <= stickiness and pair not in mandatory and pair[0] not in cib.clones and any(
+                    resource.type in ADDRESS_AGENTS for resource in members) and colocation.get("with-rsc-role").lower() in (
                         "master", "promoted"):
-                yield diagnostic_at(cib.at(told), message=f"{pair[0]} is to be where {pair[1]} is promoted, with a score of {score}, "
-                                            f"and stays where it is with {min(stays, INFINITY)}: after a promotion "
-                                            "elsewhere the address is with a replica")
+                yield diagnostic_at(cib.at(colocation), message=f"{pair[0]} is colocated with the promoted {pair[1]} with a score of {score}, but its stickiness is {min(stickiness, INFINITY)}: after a promotion on another node, the address stays with a replica")

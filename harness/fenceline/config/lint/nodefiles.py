@@ -1,4 +1,4 @@
-"""Files that each node has for itself, against what the cluster needs of them: a table of lines that are wrong."""
+"""Rules for settings in the nodes' own files that defeat fencing, storage or failover."""
 
 from __future__ import annotations
 
@@ -12,110 +12,107 @@ from fenceline.config.source.line_files import read_ini
 from fenceline.config.convert.cibvalues import FALSE, seconds
 from fenceline.config.lint.addresses import floating_anywhere
 
-_GRACE = 90.0  # s: what NFS servers wait by default until clients have said what they had open
+_DEFAULT_GRACE_S = 90.0  # how long an NFS server waits for clients to reclaim their state
 
 
-def _has(*types: str) -> Callable[[SourceConfig], bool]:
-    """Whether a resource, or a fencing device, is of one of ``types``."""
-    return lambda config: config.cib is not None and any(one.type in types for one in config.cib.primitives)
+def _uses_agent(*types: str) -> Callable[[SourceConfig], bool]:
+    """Return a predicate that tests whether a cluster has a resource or fence device of one of ``types``."""
+    return lambda config: config.cib is not None and any(primitive.type in types for primitive in config.cib.primitives)
 
 
-def _shares_gfs(config: SourceConfig) -> bool:
-    """Whether several nodes have a GFS2 at once; one at a time needs no locks."""
-    return config.cib is not None and any(one.type == "Filesystem" and one.clone is not None
-                                            and one.value("fstype") == "gfs2" for one in config.cib.resources)
+def _has_shared_gfs2(config: SourceConfig) -> bool:
+    """Return whether several nodes mount a GFS2 file system at once. A single mount needs no locks."""
+    return config.cib is not None and any(resource.type == "Filesystem" and resource.clone is not None
+                                            and resource.value("fstype") == "gfs2" for resource in config.cib.resources)
 
 
 _READ_ONLY = r"(super[-_])?read[-_]only\s*=\s*(?i:1|on|true)\b"
 
 
 def _stays_read_only(config: SourceConfig) -> bool:
-    """Whether all MySQL servers are read-only, are no mere replicas, and nothing lifts it where the address is."""
-    texts = [one.source.text for one in config.files]
+    """Return whether all MySQL servers are read-only, should take writes, and nothing makes the active one writable."""
+    texts = [file.source.text for file in config.files]
     servers = [text for text in texts if re.search(r"^\s*\[(mysqld|mariadb|server)", text, re.MULTILINE)]
     scripts = {name.rpartition("/")[2] for text in texts
                for name in re.findall(r"^\s*notify\w*\s+[\"']?([^\s\"']+)", text, re.MULTILINE)}
     if (not all(re.search(rf"^\s*{_READ_ONLY}", text, re.MULTILINE) for text in servers)
-            or scripts - {one.basename for one in config.files}
+            or scripts - {file.basename for file in config.files}
             or any(re.search(r"read_only\s*=\s*(0|off|false)", text, re.IGNORECASE) for text in texts)):
         return False
-    if config.cib is None:  # who numbers its records in steps takes writes, as the other one does
+    if config.cib is None:  # auto_increment_increment shows that both servers are meant to take writes
         return len(servers) > 1 and all(re.search(r"auto.increment.increment", text) for text in servers)
-    return not any(config.cib.is_promotable(one) for one in config.cib.clones) and any(
-        one.type == "Filesystem" and one.clone is None for one in config.cib.resources)
+    return not any(config.cib.is_promotable(clone) for clone in config.cib.clones) and any(
+        resource.type == "Filesystem" and resource.clone is None for resource in config.cib.resources)
 
 
-def _is_fenced(config: SourceConfig) -> bool:
+def _has_fence_devices(config: SourceConfig) -> bool:
     return config.cib is not None and bool(config.cib.devices)
 
 
-#: (a line that is wrong, of which clusters, what follows, whose word that is)
-_LINES = (
-    (r"HandlePowerKey\s*=\s*(poweroff|reboot|halt)", _is_fenced,
-     "a node that is fenced shuts down in its own time, and may write for minutes: ignore is what fencing needs"),
-    (r"enable_fencing\s*=\s*0", _has("controld"),
-     "DLM gives the locks of a lost node away before it is fenced: two nodes write to one file"),
-    (r"node\.session\.timeo\.replacement_timeout\s*=\s*(-1|0|\d{4,})\b", _has("iscsi"),
-     "when the storage is cut off, writes wait for it nearly for ever: no monitor fails in time"),
-    (r"log_mode\s*=\s*overwrite", _has("SAPHana", "SAPHanaController"),
-     "HANA keeps no log: the other site can't be registered, and there is nobody to take over"),
-    (r"SBD_STARTMODE\s*=\s*[\"']?(?!always|clean)\w+", _is_fenced, "there are always and clean: sbd does not start"),
-    (r"SBD_TIMEOUT_ACTION\s*=\s*[\"']?(?!.*(reboot|off|crashdump))\S+", _is_fenced,
-     "a node that lost its disk is not reset"),
-    (r"SBD_WATCHDOG_DEV\s*=\s*[\"']?/dev/(?!watchdog)\S+", _is_fenced, "that is no watchdog: nobody resets the node"),
-    (r"SBD_WATCHDOG\s*=\s*[\"']?(no|false|off|0)\b", _is_fenced, "sbd uses no watchdog: nobody resets the node"),
-    (r"ON_BOOT\s*=\s*[\"']?start", _has("VirtualDomain"),
-     "a node that boots starts the machines that it had, beside the cluster: one runs on two nodes"),
-    (r".*<driver\b[^>]*\bcache=[\"']unsafe", _has("VirtualDomain"),
-     "what the machine has written to its disk is in the host's memory: a power cut loses it"),
-    (r"Autostart\s*=\s*1", _has("SAPInstance", "SAPDatabase", "SAPStartSrv", "SAPHana", "SAPHanaController"),
-     "a node that boots starts the instance beside the cluster: it runs on two nodes"),
-    (r"Restart_Program_\d+\s*=.*\$\(_(EN|ENQ|ER|ENQR)\)", _has("SAPInstance"),
-     "the enqueue server is started again in its place, without its locks: Start_Program leaves it to the cluster"),
+#: (pattern of the line, predicate for the clusters that it harms, consequence)
+_HARMFUL_SETTINGS = (
+    (r"HandlePowerKey\s*=\s*(poweroff|reboot|halt)", _has_fence_devices,
+     "a fenced node shuts down gracefully and may keep writing for minutes. Fencing needs HandlePowerKey=ignore"),
+    (r"enable_fencing\s*=\s*0", _uses_agent("controld"),
+     "DLM releases the locks of a lost node before it is fenced, so two nodes can write to one file"),
+    (r"node\.session\.timeo\.replacement_timeout\s*=\s*(-1|0|\d{4,})\b", _uses_agent("iscsi"),
+     "when the storage is cut off, writes block almost for ever, so no monitor fails in time"),
+    (r"log_mode\s*=\s*overwrite", _uses_agent("SAPHana", "SAPHanaController"),
+     "HANA keeps no log, so the other site cannot be registered and cannot take over"),
+    (r"SBD_STARTMODE\s*=\s*[\"']?(?!always|clean)\w+", _has_fence_devices, "the valid values are always and clean, so sbd does not start"),
+    (r"SBD_TIMEOUT_ACTION\s*=\s*[\"']?(?!.*(reboot|off|crashdump))\S+", _has_fence_devices,
+     "a node that loses its SBD disk is not reset"),
+    (r"SBD_WATCHDOG_DEV\s*=\s*[\"']?/dev/(?!watchdog)\S+", _has_fence_devices, "this device is not a watchdog, so nothing resets the node"),
+    (r"SBD_WATCHDOG\s*=\s*[\"']?(no|false|off|0)\b", _has_fence_devices, "sbd uses no watchdog, so nothing resets the node"),
+    (r"ON_BOOT\s*=\s*[\"']?start", _uses_agent("VirtualDomain"),
+     "a booting node starts its former virtual machines outside the cluster's control, so one can run on two nodes"),
+    (r".*<driver\b[^>]*\bcache=[\"']unsafe", _uses_agent("VirtualDomain"),
+     "the virtual machine's disk writes stay in the host's memory, so a power cut loses them"),
+    (r"Autostart\s*=\s*1", _uses_agent("SAPInstance", "SAPDatabase", "SAPStartSrv", "SAPHana", "SAPHanaController"),
+     "a booting node starts the instance outside the cluster's control, so it can run on two nodes"),
+    (r"Restart_Program_\d+\s*=.*\$\(_(EN|ENQ|ER|ENQR)\)", _uses_agent("SAPInstance"),
+     "the enqueue server is restarted locally and loses its locks. Use Start_Program to leave restarts to the cluster"),
     (r".*\bpc\.ignore_(sb|quorum)\s*=\s*(true|yes|on|1)\b", lambda _: True,
-     "each half of a split takes writes: two databases, of which one is thrown away"),
-    (r"recovery_target_timeline\s*=\s*'?(current|\d+)", _has("pgsql", "pgsqlms"),
-     "a replica stays with the lost primary's history, and does not follow the new one: latest does"),
+     "both sides of a network partition accept writes, and the writes of one side are discarded later"),
+    (r"recovery_target_timeline\s*=\s*'?(current|\d+)", _uses_agent("pgsql", "pgsqlms"),
+     "a replica stays on the timeline of the lost primary and does not follow the new one. Use latest"),
     (_READ_ONLY, _stays_read_only,
-     "nothing lifts it where the address is, and whoever has that is told the same: nobody can write"),
+     "all servers are read-only and nothing makes the active one writable, so no client can write"),
     (r"innodb[-_]force[-_]recovery\s*=\s*[1-6]", lambda _: True,
-     "that is for saving what is left of a broken database: nobody can write after a start"),
-    (r"[^#]*\block_nolock\b", _shares_gfs, "the nodes do not ask each other for locks: two write to one file, and the "
-                                           "file system breaks"),
-    (r"PCMK_fail_fast\s*=\s*[\"']?never", _is_fenced, "a node whose Pacemaker died is not reset"),
+     "this setting is for salvaging a corrupt database, and no client can write after a start"),
+    (r"[^#]*\block_nolock\b", _has_shared_gfs2,
+     "the nodes do not coordinate their locks, so concurrent writes corrupt the file system"),
+    (r"PCMK_fail_fast\s*=\s*[\"']?never", _has_fence_devices, "a node is not reset when its Pacemaker dies"),
 )
 
 
 @rule("node-file-wrong", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", SHOWN_BY_POWER_LOSS)
-def wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A setting of the nodes by which fencing, or the storage, does not do what the cluster waits for."""
+def node_file_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A setting on the nodes keeps fencing, storage or a database from working as the cluster expects."""
     for source, number, line in numbered_lines(config.files):
-        for pattern, is_so, why in _LINES:
-            if re.match(rf"\s*{pattern}", line) and is_so(config):
-                yield diagnostic_at(source.at(number), message=f"{' '.join(line.partition('#')[0].split())}: {why}")
+        for pattern, applies, consequence in _HARMFUL_SETTINGS:
+            if re.match(rf"\s*{pattern}", line) and applies(config):
+                yield diagnostic_at(source.at(number), message=f"{' '.join(line.partition('#')[0].split())}: {consequence}")
 
 
 @rule("nfs-waits", "nfs.conf(5), nfsd: grace-time, host", SHOWN_BY_POWER_LOSS)
-def nfs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An NFS server that lets nobody write for longer than the service may be away, or that clients don't reach."""
-    moved = floating_anywhere(config)
+def nfs_waits(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The NFS server has a long grace time, disables the version that clients use, or listens on the wrong address."""
+    vips = floating_anywhere(config)
     for file in config.service_files:
-        told = read_ini(file).options
-        value, place = told.get(("nfsd", "grace-time"), ("", ""))
-        if (seconds(value) or 0.0) > _GRACE:
-            yield diagnostic_at(place, message=f"grace-time is {value} s: for as long after a failover no client may open or lock a "
-                                 f"file; {_GRACE:g} s are usual")
-        off = {word.removeprefix("vers"): its for (section, word), (value, its) in told.items()
-               if section == "nfsd" and re.match(r"vers[\d.]+$", word)
+        settings = read_ini(file).options
+        value, location = settings.get(("nfsd", "grace-time"), ("", ""))
+        if (seconds(value) or 0.0) > _DEFAULT_GRACE_S:
+            yield diagnostic_at(location, message=f"grace-time is {value} s: clients cannot open or lock files for that long after a failover. The default is {_DEFAULT_GRACE_S:g} s")
+        disabled_versions = {key.removeprefix("vers"): setting_location for (section, key), (value, setting_location) in settings.items()
+               if section == "nfsd" and re.match(r"vers[\d.]+$", key)
                and value.lower() in FALSE}
-        for source, number, line in numbered_lines(config.files if off else ()):
+        for source, number, line in numbered_lines(config.files if disabled_versions else ()):
             match = re.search(r"(?:^[^#]*\snfs4?\s.*|type=[\"']?nfs4?\b.*|-t nfs4?\b.*)\b(?:nfs)?vers=([\d.]+)", line)
-            is_ours = match and any(re.search(rf"(?<![\d.]){re.escape(one)}:", line) for one in moved)
-            version = next((its for its in (match[1], match[1].partition(".")[0]) if its in off), "") if is_ours else ""
+            mounts_vip = match and any(re.search(rf"(?<![\d.]){re.escape(address)}:", line) for address in vips)
+            version = next((candidate for candidate in (match[1], match[1].partition(".")[0]) if candidate in disabled_versions), "") if mounts_vip else ""
             if version:
-                yield diagnostic_at(off[version], source.at(number), message=f"vers{version} is off, and clients mount by version "
-                                                               f"{match[1]}: they are refused")
-        value, place = told.get(("nfsd", "host"), ("", ""))
-        if value and moved and value not in moved and re.match(r"127\.|localhost|[\d.]+$", value):
-            yield diagnostic_at(place, message=f"the server listens on {value}, and not where its address is "
-                                 f"({', '.join(sorted(moved))}): no client reaches it after a failover")
+                yield diagnostic_at(disabled_versions[version], source.at(number), message=f"vers{version} is off, but clients mount with version {match[1]}: the server refuses them")
+        value, location = settings.get(("nfsd", "host"), ("", ""))
+        if value and vips and value not in vips and re.match(r"127\.|localhost|[\d.]+$", value):
+            yield diagnostic_at(location, message=f"the server listens on {value}, not on its VIP ({', '.join(sorted(vips))}): clients cannot reach it after a failover")

@@ -1,4 +1,4 @@
-"""keepalived's scripts: roles that are exchanged, checks that are killed before they end, instances without one."""
+"""Rules for keepalived's notify scripts and tracking scripts."""
 
 from __future__ import annotations
 
@@ -14,92 +14,91 @@ from fenceline.config.lint.keepalived import instances, script_of
 
 _ACTIVE = re.compile(r"(?<![a-z])(?:master|primary|active)(?![a-z])", re.IGNORECASE)
 _PASSIVE = re.compile(r"(?<![a-z])(?:backup|standby|slave|secondary|replica|passive)(?![a-z])", re.IGNORECASE)
-_TRACKS = ("track_script", "track_process", "track_file")
+_TRACK_KEYWORDS = ("track_script", "track_process", "track_file")
 
 
 def _role(command: Directive) -> str:
-    """The role that a command is for: its last word is one, or a script that is called after one alone; "" for none.
-    A script that stops a master, or promotes a slave, is another thing."""
+    """Return the role that a notify command is written for: "master", "backup" or "".
+
+    The last argument, or the script's name, must be a role and nothing else. A script that stops a master or promotes a
+    slave does not count.
+    """
     last = (command.value.split() or [""])[-1]
-    word = re.sub(r"^(?:notify|to|become|state|vrrp|keepalived|on|enter)[-_]", "", PurePosixPath(last).stem)
-    return "master" if _ACTIVE.fullmatch(word) else "backup" if _PASSIVE.fullmatch(word) else ""
+    stem = re.sub(r"^(?:notify|to|become|state|vrrp|keepalived|on|enter)[-_]", "", PurePosixPath(last).stem)
+    return "master" if _ACTIVE.fullmatch(stem) else "backup" if _PASSIVE.fullmatch(stem) else ""
 
 
-def _are_exchanged(told: dict[str, Directive]) -> bool:
-    """Whether the two commands are the same but for the role, and each has the other's."""
-    if len(told) < 2:
+def _are_swapped(commands: dict[str, Directive]) -> bool:
+    """Return whether the two notify commands differ only in the role, and each names the opposite role."""
+    if len(commands) < 2:
         return False
-    first, its = (one.value for one in told.values())
-    return bool(_PASSIVE.search(first) and _ACTIVE.search(its) and not _ACTIVE.search(first)
-                and _PASSIVE.sub("", first) == _ACTIVE.sub("", its))
+    on_master, on_backup = (command.value for command in commands.values())
+    return bool(_PASSIVE.search(on_master) and _ACTIVE.search(on_backup) and not _ACTIVE.search(on_master)
+                and _PASSIVE.sub("", on_master) == _ACTIVE.sub("", on_backup))
 
 
 @rule("roles-exchanged", "keepalived.conf(5): notify_master, notify_backup", SHOWN_BY_POWER_LOSS)
-def exchanged(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Who takes the addresses is told to be the standby, or the other way round."""
-    for one in config.keepalived:
-        for block in one.root.all("vrrp_instance", "vrrp_sync_group"):
-            told = {word: command for word in ("notify_master", "notify_backup") if (command := block.last(word))}
-            wrong = [command for word, command in told.items()
-                     if _are_exchanged(told) or _role(command) not in ("", word.removeprefix("notify_"))]
+def roles_exchanged(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The notify_master and notify_backup commands are swapped."""
+    for file in config.keepalived:
+        for block in file.root.all("vrrp_instance", "vrrp_sync_group"):
+            commands = {keyword: command for keyword in ("notify_master", "notify_backup") if (command := block.last(keyword))}
+            wrong = [command for keyword, command in commands.items()
+                     if _are_swapped(commands) or _role(command) not in ("", keyword.removeprefix("notify_"))]
             if wrong:
-                yield diagnostic_at(*map(one.at, wrong),
-                         message=f"{block.value}: {' and '.join(' '.join(its.words) for its in wrong)}: that is the other "
-                              "role's: who has the addresses does not serve, and who has not does")
+                yield diagnostic_at(*map(file.at, wrong),
+                         message=f"{block.value}: {' and '.join(' '.join(swapped.words) for swapped in wrong)}: this is the command for the other role, so the node with the VIPs does not serve and the node without them does")
 
 
-def _lasts(text: str) -> float:
-    """What a command takes at least (s), though nothing fails: pings a second apart, and what it always sleeps."""
-    found = [float(match[1]) for match in re.finditer(r"^sleep\s+(\d+(?:\.\d+)?)\s*$", text, re.MULTILINE)]
-    for match in re.finditer(r"\bping6?\s[^;&|\n]*?-c\s*(\d+)[^;&|\n]*", text):
-        apart = re.search(r"\s-i\s*([\d.]+)", match[0])
-        found.append((int(match[1]) - 1) * float(apart[1] if apart else 1))
-    return sum(found)
+def _minimum_duration_s(script: str) -> float:
+    """Return the shortest time that a successful run of a script takes, counting its pings and unconditional sleeps."""
+    durations_s = [float(match[1]) for match in re.finditer(r"^sleep\s+(\d+(?:\.\d+)?)\s*$", script, re.MULTILINE)]
+    for match in re.finditer(r"\bping6?\s[^;&|\n]*?-c\s*(\d+)[^;&|\n]*", script):
+        interval = re.search(r"\s-i\s*([\d.]+)", match[0])
+        durations_s.append((int(match[1]) - 1) * float(interval[1] if interval else 1))
+    return sum(durations_s)
 
 
 @rule("check-never-ends", "keepalived.conf(5), vrrp_script: timeout; MISC_CHECK: misc_timeout", SHOWN_BY_POWER_LOSS)
-def never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A check that has less time than it takes when all is well."""
-    for one in config.keepalived:
-        checks = [(block, "script", "timeout") for block in one.root.all("vrrp_script")]
-        checks += [(check, "misc_path", "misc_timeout") for server in one.root.all("virtual_server")
+def check_never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The timeout of a check is shorter than a successful run of its script."""
+    for file in config.keepalived:
+        checks = [(block, "script", "timeout") for block in file.root.all("vrrp_script")]
+        checks += [(check, "misc_path", "misc_timeout") for server in file.root.all("virtual_server")
                    for real in server.all("real_server") for check in real.all("MISC_CHECK")]
-        for block, command, word in checks:
-            told, limit = block.last(command), block.last(word)
-            if told is None or limit is None or not (most := seconds(limit.value)):
+        for block, command_keyword, timeout_keyword in checks:
+            command_line, timeout = block.last(command_keyword), block.last(timeout_keyword)
+            if command_line is None or timeout is None or not (timeout_s := seconds(timeout.value)):
                 continue
-            script = script_of(config, told.value)
-            wait = _lasts(script.source.text if script else told.value)
-            if wait >= most:
-                yield diagnostic_at(one.at(limit), one.at(told),
-                         message=f"{word} {limit.value}, and the check takes {wait:g} s when all is well: it is killed "
-                              "before it ends, and always fails")
+            script = script_of(config, command_line.value)
+            duration_s = _minimum_duration_s(script.source.text if script else command_line.value)
+            if duration_s >= timeout_s:
+                yield diagnostic_at(file.at(timeout), file.at(command_line),
+                         message=f"{timeout_keyword} is {timeout.value}, but a successful check takes {duration_s:g} s: the check is killed before it ends and always fails")
 
 
-def _tracked(block: Directive, *words: str) -> set[str]:
-    """What an instance, or a sync group, tracks by ``words``."""
-    return {inner.name for inner in block.inside(*words)}
+def _tracked(block: Directive, *keywords: str) -> set[str]:
+    """Return the names that an instance or sync group tracks with any of ``keywords``."""
+    return {entry.name for entry in block.inside(*keywords)}
 
 
 @rule("nothing-tracked", "keepalived.conf(5): track_script, track_process", SHOWN_BY_KILL)
 def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Addresses that stay where nothing answers, beside others that move; checks that no instance asks for."""
-    every = [one for told in instances(config).values() for one in told]
-    tracked = {name for one in every for block in (one.block, one.synced or one.block)
-               for name in _tracked(block, *_TRACKS)}
-    for one in every:
-        mine = [other for other in every if other.file is one.file and other.word("interface") == one.word("interface")]
-        looks = [other for other in mine if any(any(other.block.all(word)) for word in _TRACKS)]
-        # who looks at the same and at a daemon besides; another check may be of another service
-        looks = [other for other in looks if one not in looks or (
-            _tracked(other.block, *_TRACKS) > _tracked(one.block, *_TRACKS)
-            and _tracked(other.block, "track_process") > _tracked(one.block, "track_process"))]
-        if one.synced is None and looks and all(other.synced is None for other in looks):
-            what = " ".join(sorted(_tracked(looks[0].block, *_TRACKS) - _tracked(one.block, *_TRACKS)))
-            yield diagnostic_at(one.file.at(one.block), one.at(*_TRACKS),
-                     message=f"{one.block.words[1]} does not track {what}, and {looks[0].block.words[1]} does: when the "
-                          "service dies, its addresses stay where nothing answers")
-    for one in config.keepalived if not tracked else ():
-        for block in one.root.all("vrrp_script", "vrrp_track_process"):
-            yield diagnostic_at(one.at(block), message=f"{' '.join(block.words)} is tracked by no instance: when it fails, the "
-                                         "addresses stay")
+    """A VRRP instance does not track a check that its sibling tracks, or no instance tracks any check."""
+    all_instances = [instance for copies in instances(config).values() for instance in copies]
+    tracked = {name for instance in all_instances for block in (instance.block, instance.synced or instance.block)
+               for name in _tracked(block, *_TRACK_KEYWORDS)}
+    for instance in all_instances:
+        siblings = [other for other in all_instances if other.file is instance.file and other.word("interface") == instance.word("interface")]
+        tracking = [other for other in siblings if any(any(other.block.all(keyword)) for keyword in _TRACK_KEYWORDS)]
+        # Keep the siblings that track the same and also a process. A different check may belong to a different service.
+        tracking = [other for other in tracking if instance not in tracking or (
+            _tracked(other.block, *_TRACK_KEYWORDS) > _tracked(instance.block, *_TRACK_KEYWORDS)
+            and _tracked(other.block, "track_process") > _tracked(instance.block, "track_process"))]
+        if instance.synced is None and tracking and all(other.synced is None for other in tracking):
+            untracked = " ".join(sorted(_tracked(tracking[0].block, *_TRACK_KEYWORDS) - _tracked(instance.block, *_TRACK_KEYWORDS)))
+            yield diagnostic_at(instance.file.at(instance.block), instance.at(*_TRACK_KEYWORDS),
+                     message=f"{instance.block.words[1]} does not track {untracked}, although {tracking[0].block.words[1]} does: when the service dies, the VIPs stay on a node that does not answer")
+    for file in config.keepalived if not tracked else ():
+        for block in file.root.all("vrrp_script", "vrrp_track_process"):
+            yield diagnostic_at(file.at(block), text=f"no instance tracks {' '.join(block.words)}: when it fails, the VIPs do not move")

@@ -1,4 +1,7 @@
-"""BMCs are numbered as their nodes are; where two are exchanged, each node is switched in the other's place."""
+"""Detection of swapped BMC addresses.
+
+BMCs are usually numbered like their nodes. If two are swapped, fencing one node powers off the other.
+"""
 
 from __future__ import annotations
 
@@ -10,44 +13,50 @@ from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 
-def last_number(text: str) -> int | None:
-    """The number at the end of an address, or of a name (``db2``, ``nas-b``); None where it has none."""
+def trailing_number(text: str) -> int | None:
+    """Return the number at the end of an address or name, or None. A final letter counts too: ``nas-b`` is 2."""
     if match := re.search(r"(\d{1,3})(?:/\d+|:\d+)?$", text):
         return int(match[1])
     match = re.search(r"[-_.]([a-z])$", text.lower())
     return ord(match[1]) - ord("a") + 1 if match else None
 
 
-def _numberings(config: SourceConfig) -> Iterator[dict[str, int | None]]:
-    """{node: its number} by each thing that numbers them: their addresses, their names."""
+def _node_numberings(config: SourceConfig) -> Iterator[dict[str, int | None]]:
+    """Yield {node: number} for each source that numbers the nodes: Corosync, DRBD, node names and ha.cf."""
     names = [short_name(name) for name in config.members]
-    told = {}
+    by_ring_address = {}
     for node in nodes_of(config.corosync) if config.corosync else ():
         address, name = node.last("ring0_addr", "ring0_addr:"), node.last("name", "name:")
         if address and name and re.fullmatch(r"[\d.]+", address.value):
-            told[short_name(name.value)] = last_number(address.value)
-    yield told
-    yield {short_name(on.value): last_number(address.words[-1]) for one in config.drbd
-           for block in one.root.all("resource") for on in block.all("on") if (address := on.last("address"))}
-    yield {name: last_number(name) for name in names}
-    sent = [words[1] for _, words in (config.ha_cf[0].all("ucast") if config.ha_cf else ()) if len(words) > 1]
-    if len(sent) == len(names) and names == sorted(names):  # the same lines on all, in the order of the nodes
-        yield dict(zip(names, map(last_number, sent), strict=True))
+            by_ring_address[short_name(name.value)] = trailing_number(address.value)
+    yield by_ring_address
+    yield {short_name(host.value): trailing_number(address.words[-1]) for file in config.drbd
+           for block in file.root.all("resource") for host in block.all("on") if (address := host.last("address"))}
+    yield {name: trailing_number(name) for name in names}
+    ucast_addresses = [arguments[1] for _, arguments in (config.ha_cf[0].all("ucast") if config.ha_cf else ()) if len(arguments) > 1]
+    if len(ucast_addresses) == len(names) and names == sorted(names):  # all nodes have the same lines, in node order
+        yield dict(zip(names, map(trailing_number, ucast_addresses), strict=True))
 
 
-def exchanged(config: SourceConfig, bmcs: Mapping[str, str]) -> tuple[str, str] | None:
-    """The two nodes of which each has the other's of ``bmcs`` {node: address}: with these exchanged all are numbered as
-    the nodes are, in whatever way these are numbered; None where there are none."""
-    ends = {name: last_number(address) for name, address in bmcs.items() if re.fullmatch(r"[\d.]+", address)}
-    found = None
-    for told in _numberings(config):
-        if len(ends) < 2 or ends.keys() != bmcs.keys() or not ends.keys() <= told.keys() or None in (
-                *ends.values(), *(told[name] for name in ends)):
+def swapped_nodes(config: SourceConfig, bmcs: Mapping[str, str]) -> tuple[str, str] | None:
+    """Return the two nodes whose BMC addresses look swapped, or None.
+
+    Two addresses look swapped if exchanging them makes the BMC numbers follow a numbering of the nodes, and the present
+    numbers follow none.
+
+    Args:
+        bmcs: {node: BMC address}.
+    """
+    bmc_numbers = {name: trailing_number(address) for name, address in bmcs.items() if re.fullmatch(r"[\d.]+", address)}
+    swapped = None
+    for node_numbers in _node_numberings(config):
+        if len(bmc_numbers) < 2 or bmc_numbers.keys() != bmcs.keys() or not bmc_numbers.keys() <= node_numbers.keys() or None in (
+                *bmc_numbers.values(), *(node_numbers[name] for name in bmc_numbers)):
             continue
-        if len({ends[name] - told[name] for name in ends}) == 1:
+        if len({bmc_numbers[name] - node_numbers[name] for name in bmc_numbers}) == 1:
             return None
-        for one, other in combinations(ends, 2):
-            right = ends | {one: ends[other], other: ends[one]}
-            if len({right[name] - told[name] for name in ends}) == 1:
-                found = found or (one, other)
-    return found
+        for first, second in combinations(bmc_numbers, 2):
+            corrected = bmc_numbers | {first: bmc_numbers[second], second: bmc_numbers[first]}
+            if len({corrected[name] - node_numbers[name] for name in bmc_numbers}) == 1:
+                swapped = swapped or (first, second)
+    return swapped

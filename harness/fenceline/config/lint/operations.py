@@ -1,4 +1,4 @@
-"""Operations and constraints whose words do something else than was meant."""
+"""Rules for order and colocation constraints whose direction, score or action is not what was meant."""
 
 from __future__ import annotations
 
@@ -9,122 +9,119 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, D
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, is_true, points
 from fenceline.config.lint.bonds import ANY_ROLE, is_local, is_storage
-from fenceline.config.lint.needs import needs
+from fenceline.config.lint.needs import dependencies
 
 
 @cib_rule("operation-twice", "Pacemaker Explained, resource operations: one of a name and interval", SHOWN_BY_TAKEOVER)
-def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two monitors of one interval: one of them is never run. Those of two roles have a rule of their own."""
-    for one in config.cib.resources:
+def operation_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A resource has two operations with the same name, interval and role, and only one of them runs.
+
+    promoted-not-monitored reports monitors of different roles that have the same interval.
+    """
+    for resource in config.cib.resources:
         seen: dict[tuple[str, float, str], str] = {}
-        for op in one.operations:
+        for op in resource.operations:
             key = op.name, op.interval, op.role.lower()
             if key in seen:
-                yield diagnostic_at(op.location, seen[key], message=f"{one.id}: two operations {op.name} of the interval "
-                                                   f"{op.interval:g} s: Pacemaker takes one of them")
+                yield diagnostic_at(op.location, seen[key], message=f"{resource.id}: two {op.name} operations have the interval {op.interval:g} s: Pacemaker runs only one of them")
             seen.setdefault(key, op.location)
 
 
-def _needed(config: SourceConfig) -> set[tuple[str, str]]:
-    """{(unit, the unit that it needs on its node)}: by paths and devices, and by orders after what is local."""
+def _unit_dependencies(config: SourceConfig) -> set[tuple[str, str]]:
+    """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local resources.
+    """
     cib = config.cib
-    found = {(one.top_level_id, other.top_level_id) for one, other in needs(cib)}
-    for told in cib.constraints("rsc_order"):
-        if told.get("kind", "Mandatory").lower() == "mandatory" and told.get("score", "INFINITY") != "0":
-            found |= {(then, first) for then, first in cib.dependencies(told) if is_local(cib, first)}
-    return {(one, other) for one, other in found if one != other}
+    pairs = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
+    for order in cib.constraints("rsc_order"):
+        if order.get("kind", "Mandatory").lower() == "mandatory" and order.get("score", "INFINITY") != "0":
+            pairs |= {(then, first) for then, first in cib.dependencies(order) if is_local(cib, first)}
+    return {(unit, prerequisite) for unit, prerequisite in pairs if unit != prerequisite}
 
 
 @cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
-def apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A minus too many: what needs a disk may never be where that is."""
+def apart_from_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A negative colocation keeps a resource away from the storage that it needs."""
     cib = config.cib
-    needed = _needed(config)
-    for told in cib.constraints("rsc_colocation"):
-        if points(told.get("score", "INFINITY")) < 0 and told.get("with-rsc-role").lower() not in (
+    needed = _unit_dependencies(config)
+    for colocation in cib.constraints("rsc_colocation"):
+        if points(colocation.get("score", "INFINITY")) < 0 and colocation.get("with-rsc-role").lower() not in (
                 "slave", "unpromoted"):
-            for one, other in cib.dependencies(told):
-                if {(one, other), (other, one)} & needed:
-                    yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} is kept away from {other} (score "
-                                                f"{told.get('score')}), which it needs: it never works")
+            for unit, other_unit in cib.dependencies(colocation):
+                if {(unit, other_unit), (other_unit, unit)} & needed:
+                    yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} is kept away from {other_unit} (score {colocation.get('score')}), but the two must run on the same node: the service never works")
 
 
 @cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
-def other_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The replica is promoted where its service already is, be it up to date there or not."""
+def colocation_other_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The promoted role is colocated with its service instead of the reverse, so stale data may be promoted."""
     cib = config.cib
-    pairs = {pair for told in cib.constraints("rsc_colocation") for pair in cib.dependencies(told)}
-    for told in cib.constraints("rsc_colocation"):
-        mine, its = cib.top_level_id_of(told.get("rsc")), cib.top_level_id_of(told.get("with-rsc"))
-        if (told.get("rsc-role").lower() in ("master", "promoted") and cib.is_promotable(mine) and its in cib.primitives_in
-                and its not in cib.clones and points(told.get("score", "INFINITY")) >= INFINITY
-                # all of its instances know the same connections, and the firewall is where the address is
-                and (its, mine) not in pairs and not any(one.type == "conntrackd" for one in cib.primitives_in[mine])):
-            yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {mine} is promoted where {its} is, and not the other way "
-                                        f"round: {its} is placed first, whether the data there is up to date or not")
+    pairs = {pair for colocation in cib.constraints("rsc_colocation") for pair in cib.dependencies(colocation)}
+    for colocation in cib.constraints("rsc_colocation"):
+        unit, with_unit = cib.top_level_id_of(colocation.get("rsc")), cib.top_level_id_of(colocation.get("with-rsc"))
+        if (colocation.get("rsc-role").lower() in ("master", "promoted") and cib.is_promotable(unit) and with_unit in cib.primitives_in
+                and with_unit not in cib.clones and points(colocation.get("score", "INFINITY")) >= INFINITY
+                # All conntrackd instances know the same connections, so its promoted role may follow the VIP.
+                and (with_unit, unit) not in pairs and not any(resource.type == "conntrackd" for resource in cib.primitives_in[unit])):
+            yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} is promoted where {with_unit} runs, instead of the other way round: {with_unit} is placed first, whether or not the data on that node is up to date")
 
 
 @cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
-def follows(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A clone that is to be where a single resource is: it runs on that one node."""
+def clone_follows_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A clone is colocated with a single resource, so only one instance of the clone runs."""
     cib = config.cib
-    for told in cib.constraints("rsc_colocation"):
-        is_firm = points(told.get("score", "INFINITY")) >= INFINITY and told.get("rsc-role").lower() in ANY_ROLE
-        for mine, its in cib.dependencies(told) if is_firm else ():
-            if mine in cib.clones and its in cib.primitives_in.keys() - cib.clones.keys() and cib.meta_of(
-                    cib.clones[mine]).get("clone-max", ("", ""))[0] != "1":
-                yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {mine} may only be where {its} is: one instance "
-                                            "runs, and no other; the other way round is what was meant")
+    for colocation in cib.constraints("rsc_colocation"):
+        is_mandatory = points(colocation.get("score", "INFINITY")) >= INFINITY and colocation.get("rsc-role").lower() in ANY_ROLE
+        for unit, with_unit in cib.dependencies(colocation) if is_mandatory else ():
+            if unit in cib.clones and with_unit in cib.primitives_in.keys() - cib.clones.keys() and cib.meta_of(
+                    cib.clones[unit]).get("clone-max", ("", ""))[0] != "1":
+                yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} may run only where {with_unit} runs, so only one instance starts. Reverse the colocation")
 
 
 @cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
-def one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Started in order, and stopped in any: the disk goes first."""
+def order_one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An order after storage is not symmetrical, so the storage may stop before the resources that use it."""
     cib = config.cib
     orders = cib.constraints("rsc_order")
-    stops = {(cib.top_level_id_of(one.get("first")), cib.top_level_id_of(one.get("then"))) for one in orders
-             if {"stop", "demote"} & {one.get("first-action"), one.get("then-action")}}
-    for one in orders:
-        if is_true({"symmetrical": (one.get("symmetrical"), "")}, "symmetrical", True) or one.get(
-                "kind", "Mandatory").lower() != "mandatory" or one.get("first-action") in ("stop", "demote"):
+    stop_orders = {(cib.top_level_id_of(order.get("first")), cib.top_level_id_of(order.get("then"))) for order in orders
+             if {"stop", "demote"} & {order.get("first-action"), order.get("then-action")}}
+    for order in orders:
+        if is_true({"symmetrical": (order.get("symmetrical"), "")}, "symmetrical", True) or order.get(
+                "kind", "Mandatory").lower() != "mandatory" or order.get("first-action") in ("stop", "demote"):
             continue
-        for then, first in cib.dependencies(one):
-            if is_storage(cib, first) and (then, first) not in stops:
-                yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: symmetrical is off: at a stop {first} does not wait "
-                                           f"until {then} is down, which is on it")
+        for then, first in cib.dependencies(order):
+            if is_storage(cib, first) and (then, first) not in stop_orders:
+                yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: symmetrical is off: {first} may stop before {then}, which uses it")
                 break
 
 
 @cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
-def no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """``order o ms:promote fs``: the promotion of what is never promoted waits, and its start does not."""
+def order_of_no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An order after a promotion has no then-action, so it does not delay the start of the dependent resource.
+
+    In ``order o ms:promote fs`` the then-action defaults to promote, and ``fs`` is never promoted.
+    """
     cib = config.cib
-    for one in cib.constraints("rsc_order"):
-        action, then = one.get("first-action").lower(), cib.top_level_id_of(one.get("then"))
-        if action in ("promote", "demote") and then in cib.primitives_in and not one.get("then-action") and not \
-                cib.is_promotable(then) and one.get("kind", "Mandatory").lower() != "optional":
-            yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: no action is said of {one.get('then')}, so that it is "
-                                       f"{action}, which {one.get('then')} never does: the order means nothing, and "
-                                       f"{one.get('then')} starts before {one.get('first')} is promoted (:start is "
-                                       "missing)")
+    for order in cib.constraints("rsc_order"):
+        action, then = order.get("first-action").lower(), cib.top_level_id_of(order.get("then"))
+        if action in ("promote", "demote") and then in cib.primitives_in and not order.get("then-action") and not \
+                cib.is_promotable(then) and order.get("kind", "Mandatory").lower() != "optional":
+            yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: {order.get('then')} has no action, so it defaults to {action}, which {order.get('then')} never does: the order has no effect, and {order.get('then')} starts before {order.get('first')} is promoted. Add :start")
 
 
-@cib_rule("order-against-colocation", "Pacemaker Explained, constraints: who depends on another starts later",
+@cib_rule("order-against-colocation", "Pacemaker Explained, constraints: a dependent resource starts later",
           SHOWN_BY_TAKEOVER)
-def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A file system that waits for what is placed by it."""
+def order_against_colocation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A file system or other local resource starts after a resource that is colocated with it."""
     cib = config.cib
-    placed = {pair for one in cib.constraints("rsc_colocation") if points(one.get("score", "INFINITY")) > 0
-              for pair in cib.dependencies(one)}
-    needed = {(one.top_level_id, other.top_level_id) for one, other in needs(cib)}
-    for one in cib.constraints("rsc_order"):
-        for then, first in cib.dependencies(one):
+    colocated = {pair for colocation in cib.constraints("rsc_colocation") if points(colocation.get("score", "INFINITY")) > 0
+              for pair in cib.dependencies(colocation)}
+    needed = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
+    for order in cib.constraints("rsc_order"):
+        for then, first in cib.dependencies(order):
             if first in cib.clones and then not in cib.clones:
-                continue  # that a clone is placed so is told
-            if (first, then) in placed and (then, first) not in placed and is_local(cib, then) and not is_local(
+                continue  # clone-follows-one reports this
+            if (first, then) in colocated and (then, first) not in colocated and is_local(cib, then) and not is_local(
                     cib, first) and (first, then) not in needed and not cib.is_promotable(first) and not any(
-                        re.search("clvm|dlm|lock|multipath|iscsi", part.type) for part in cib.primitives_in.get(first, ())):
-                yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: {then} starts after {first}, which has to be where "
-                                           f"{then} is: the order is the wrong way round, and {first} starts "
-                                           "without it")
+                        re.search("clvm|dlm|lock|multipath|iscsi", member.type) for member in cib.primitives_in.get(first, ())):
+                yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: {then} starts after {first}, but {first} is colocated with {then}: the order is the wrong way round, so {first} starts without it")
                 break

@@ -1,4 +1,4 @@
-"""Resources of one service that must be told the same."""
+"""Rules for resources that work together and need matching parameters: SAP, iSCSI, portblock and cloud addresses."""
 
 from __future__ import annotations
 
@@ -13,138 +13,125 @@ from fenceline.config.lint.addresses import beside, network, own_addresses
 
 
 @cib_rule("partners-differ", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", SHOWN_BY_POWER_LOSS)
-def differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The instance of a database that is looked at is another one, a unit is of another target."""
-    hana = [one for one in config.cib.resources if re.match("SAPHana", one.type) and one.value("SID")]
-    for one in hana:
-        first = next(other for other in hana if other.value("SID") == one.value("SID"))
-        if one.value("InstanceNumber") != first.value("InstanceNumber") and "InstanceNumber" in one.parameters:
-            yield diagnostic_at(one.parameters["InstanceNumber"][1], first.parameters.get("InstanceNumber", ("", first.location))[1],
-                     message=f"{one.id} is of the instance {one.value('InstanceNumber')}, and {first.id} of "
-                          f"{first.value('InstanceNumber')}: one of them looks at an instance that is not there")
-    systems = {one.value("SID") for one in hana if one.type.startswith("SAPHanaTopology")}
-    for one in hana if systems else ():
-        if one.value("SID") not in systems:
-            yield diagnostic_at(one.parameters["SID"][1], message=f"{one.id} is of the system {one.value('SID')}, and "
-                                                    f"SAPHanaTopology of {', '.join(sorted(systems))}: it learns "
-                                                    "nothing of its own, and is never promoted")
-    units = {one.top_level_id for one in hana}
-    looks = {one.top_level_id for one in hana if one.type.startswith("SAPHanaTopology")}
-    for told in config.cib.constraints("rsc_order"):
-        if any(then in looks and first in units - looks for then, first in config.cib.dependencies(told)):
-            yield diagnostic_at(config.cib.at(told), message=f"{told.get('id')}: SAPHanaTopology starts after the database, which "
-                                                 "goes by what it finds out: the order is the wrong way round")
-    targets = {one.value("iqn"): one for one in config.cib.resources if one.type == "iSCSITarget"}
-    for one in config.cib.resources:
-        name, profile = one.value("InstanceName"), one.value("START_PROFILE").rpartition("/")[2]
+def partners_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Related SAP or iSCSI resources disagree about the instance, profile, directory or target."""
+    hana = [resource for resource in config.cib.resources if re.match("SAPHana", resource.type) and resource.value("SID")]
+    for resource in hana:
+        first = next(other for other in hana if other.value("SID") == resource.value("SID"))
+        if resource.value("InstanceNumber") != first.value("InstanceNumber") and "InstanceNumber" in resource.parameters:
+            yield diagnostic_at(resource.parameters["InstanceNumber"][1], first.parameters.get("InstanceNumber", ("", first.location))[1],
+                     message=f"{resource.id} has the instance number {resource.value('InstanceNumber')}, but {first.id} has {first.value('InstanceNumber')}: one of them manages an instance that does not exist")
+    systems = {resource.value("SID") for resource in hana if resource.type.startswith("SAPHanaTopology")}
+    for resource in hana if systems else ():
+        if resource.value("SID") not in systems:
+            yield diagnostic_at(resource.parameters["SID"][1], message=f"{resource.id} has the SID {resource.value('SID')}, but SAPHanaTopology has {', '.join(sorted(systems))}: it gets no topology information and is never promoted")
+    units = {resource.top_level_id for resource in hana}
+    topology_units = {resource.top_level_id for resource in hana if resource.type.startswith("SAPHanaTopology")}
+    for order in config.cib.constraints("rsc_order"):
+        if any(then in topology_units and first in units - topology_units for then, first in config.cib.dependencies(order)):
+            yield diagnostic_at(config.cib.at(order), message=f"{order.get('id')}: SAPHanaTopology starts after the database, which needs its information: the order is the wrong way round")
+    targets = {resource.value("iqn"): resource for resource in config.cib.resources if resource.type == "iSCSITarget"}
+    for resource in config.cib.resources:
+        name, profile = resource.value("InstanceName"), resource.value("START_PROFILE").rpartition("/")[2]
         if profile and name and profile.removeprefix("START_").partition("_")[2] != name.partition("_")[2]:
-            yield diagnostic_at(one.parameters["START_PROFILE"][1],
-                     message=f"{one.id} is the instance {name}, and is started with {profile}: that is another one's "
-                          "profile")
-        # /usr/sap/QAS/ASCS00 of the instance QAS_ASCS00_host
-        folder = f"/usr/sap/{'/'.join(name.split('_')[:2])}"
-        mine = [part for part in config.cib.primitives_in.get(one.top_level_id, ()) if part is not one and re.fullmatch(
-            r"/usr/sap/\w{3}/\w+", part.value("directory").rstrip("/"))]
-        if one.type == "SAPInstance" and mine and name.count("_") > 1 and folder not in {
-                part.value("directory").rstrip("/") for part in mine}:
-            yield diagnostic_at(mine[0].parameters["directory"][1], one.location,
-                     message=f"{one.id} is the instance {name}, whose folder is {folder}, and {mine[0].id} is mounted on "
-                          f"{mine[0].value('directory')}: it does not start")
-        disk = re.search(r"-iscsi-(.+)-lun-\d", " ".join(part.value("device") for part in config.cib.primitives_in.get(
-            one.top_level_id, ()))) if one.type == "iscsi" else None
-        if disk and one.value("target") and one.value("target") != disk[1]:
-            yield diagnostic_at(one.parameters["target"][1], message=f"{one.id} logs in at {one.value('target')}, and the disk that "
-                                                       f"is mounted is of {disk[1]}: it is not there")
-        name = one.value("target_iqn")
-        its = targets[name].value("implementation") if name in targets else ""
-        if its and one.value("implementation") and one.value("implementation") != its:
-            yield diagnostic_at(one.parameters["implementation"][1], targets[name].parameters["implementation"][1],
-                     message=f"{one.id} is of {one.value('implementation')}, and its target of {its}: it does not start")
-        if one.type == "iSCSILogicalUnit" and targets and name not in targets:
-            yield diagnostic_at(one.parameters.get("target_iqn", ("", one.location))[1],
-                     message=f"{one.id}: there is no target {name} (but {', '.join(targets)}): it does not start")
+            yield diagnostic_at(resource.parameters["START_PROFILE"][1],
+                     message=f"{resource.id} is the instance {name}, but is started with {profile}, the profile of another instance")
+        # For example, the instance QAS_ASCS00_host uses /usr/sap/QAS/ASCS00.
+        directory = f"/usr/sap/{'/'.join(name.split('_')[:2])}"
+        instance_mounts = [member for member in config.cib.primitives_in.get(resource.top_level_id, ()) if member is not resource and re.fullmatch(
+            r"/usr/sap/\w{3}/\w+", member.value("directory").rstrip("/"))]
+        if resource.type == "SAPInstance" and instance_mounts and name.count("_") > 1 and directory not in {
+                member.value("directory").rstrip("/") for member in instance_mounts}:
+            yield diagnostic_at(instance_mounts[0].parameters["directory"][1], resource.location,
+                     message=f"{resource.id} is the instance {name}, whose directory is {directory}, but {instance_mounts[0].id} is mounted on {instance_mounts[0].value('directory')}: the instance does not start")
+        disk = re.search(r"-iscsi-(.+)-lun-\d", " ".join(member.value("device") for member in config.cib.primitives_in.get(
+            resource.top_level_id, ()))) if resource.type == "iscsi" else None
+        if disk and resource.value("target") and resource.value("target") != disk[1]:
+            yield diagnostic_at(resource.parameters["target"][1], message=f"{resource.id} logs in to {resource.value('target')}, but the mounted disk belongs to {disk[1]}: the disk does not appear")
+        name = resource.value("target_iqn")
+        implementation = targets[name].value("implementation") if name in targets else ""
+        if implementation and resource.value("implementation") and resource.value("implementation") != implementation:
+            yield diagnostic_at(resource.parameters["implementation"][1], targets[name].parameters["implementation"][1],
+                     message=f"{resource.id} uses the implementation {resource.value('implementation')}, but its target uses {implementation}: it does not start")
+        if resource.type == "iSCSILogicalUnit" and targets and name not in targets:
+            yield diagnostic_at(resource.parameters.get("target_iqn", ("", resource.location))[1],
+                     message=f"{resource.id}: there is no target {name} (defined: {', '.join(targets)}): it does not start")
 
 
 @cib_rule("port-stays-blocked", "ocf_heartbeat_portblock(7): action, and the order in a group", SHOWN_BY_POWER_LOSS)
-def blocked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A port that is shut first, and never opened."""
-    doors = [one for one in config.cib.resources if one.type == "portblock"]
-    for index, one in enumerate(doors):
-        if one.value("action") != "block":
+def port_stays_blocked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A portblock resource blocks a port that no later resource unblocks."""
+    portblocks = [blocker for blocker in config.cib.resources if blocker.type == "portblock"]
+    for index, blocker in enumerate(portblocks):
+        if blocker.value("action") != "block":
             continue
-        opens = [other for other in doors if other.value("action") == "unblock" and other.top_level_id == one.top_level_id]
-        words = "ip", "portno", "protocol"
-        same = [other for other in opens if all(other.value(word) == one.value(word) for word in words)]
-        if one.parents and not any(other in doors[index:] for other in same if _is_after(config, one, other)):
-            why = "is opened before it is shut" if same else "is opened by nobody" if not opens else \
-                f"is not what {opens[0].id} opens"
-            yield diagnostic_at(one.location, *(other.location for other in same or opens),
-                     message=f"{one.id}: {one.value('protocol')} {one.value('portno')} at {one.value('ip')} {why}: "
-                          "clients stay shut out")
+        unblockers = [other for other in portblocks if other.value("action") == "unblock" and other.top_level_id == blocker.top_level_id]
+        parameters = "ip", "portno", "protocol"
+        matching = [other for other in unblockers if all(other.value(parameter) == blocker.value(parameter) for parameter in parameters)]
+        if blocker.parents and not any(other in portblocks[index:] for other in matching if _starts_after(config, blocker, other)):
+            problem = ("is unblocked before it is blocked" if matching else "is never unblocked" if not unblockers
+                       else f"is not the port that {unblockers[0].id} unblocks")
+            yield diagnostic_at(blocker.location, *(other.location for other in matching or unblockers),
+                     message=f"{blocker.id}: {blocker.value('protocol')} {blocker.value('portno')} at {blocker.value('ip')} {problem}: clients stay locked out")
 
 
-def _is_after(config: SourceConfig, one: Primitive, other: Primitive) -> bool:
-    names = [part.id for part in config.cib.primitives_in[one.top_level_id]]
-    return names.index(other.id) > names.index(one.id)
+def _starts_after(config: SourceConfig, earlier: Primitive, later: Primitive) -> bool:
+    """Return whether ``later`` comes after ``earlier`` in their group."""
+    names = [member.id for member in config.cib.primitives_in[earlier.top_level_id]]
+    return names.index(later.id) > names.index(earlier.id)
 
 
 @cib_rule("probe-elsewhere", "ocf_heartbeat_azure-lb(7): it is where the address is", SHOWN_BY_POWER_LOSS)
-def probe(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What tells a load balancer where the service is, and may be on another node."""
+def probe_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The health probe resource of a cloud load balancer is not colocated with any service."""
     cib = config.cib
-    for one in cib.resources:
-        near = beside(cib, one)
-        if one.type in ("azure-lb", "gcp-ilb") and not any(other.top_level_id in near for other in cib.resources
-                                                           if other is not one):
-            yield diagnostic_at(one.location, message=f"{one.id} is bound to nothing: the load balancer sends clients to the node where "
-                                     "it runs, wherever the service is")
+    for resource in cib.resources:
+        colocated = beside(cib, resource)
+        if resource.type in ("azure-lb", "gcp-ilb") and not any(other.top_level_id in colocated for other in cib.resources
+                                                           if other is not resource):
+            yield diagnostic_at(resource.location, message=f"{resource.id} is not colocated with anything: the load balancer sends clients to its node, wherever the service runs")
 
 
 @cib_rule("address-not-led-to", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", SHOWN_BY_POWER_LOSS)
-def not_led(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An address in a cloud to which its network leads nobody."""
+def address_not_led_to(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The cloud network cannot route to a VIP: it has no azure-lb probe, or it is inside the VPC's address range."""
     cib = config.cib
-    probed = {unit for one in cib.resources if one.type == "azure-lb" for unit in beside(cib, one)}
-    if not any(one.type == "IPaddr2" and one.top_level_id in probed for one in cib.resources):
-        probed = set()  # what is where none is has a rule of its own
-    own = {network(one) for one in own_addresses(config)} - {""}
-    for one in cib.resources:
-        if one.type == "IPaddr2" and probed and one.clone is None and not beside(cib, one) & probed:
-            yield diagnostic_at(one.location, message=f"no azure-lb is where {one.id} is, as beside the other address: the load "
-                                     "balancer does not know which node has it")
-        elif one.type == "aws-vpc-move-ip" and network(one.value("ip")) in own:
-            yield diagnostic_at(one.parameters["ip"][1], message=f"{one.id}: {one.value('ip')} is in the network of a node: no route "
-                                                   "can lead to it; it must be outside of the VPC's own addresses")
+    probed = {unit for resource in cib.resources if resource.type == "azure-lb" for unit in beside(cib, resource)}
+    if not any(resource.type == "IPaddr2" and resource.top_level_id in probed for resource in cib.resources):
+        probed = set()  # probe-elsewhere reports a probe that is not with any VIP
+    node_networks = {network(address) for address in own_addresses(config)} - {""}
+    for resource in cib.resources:
+        if resource.type == "IPaddr2" and probed and resource.clone is None and not beside(cib, resource) & probed:
+            yield diagnostic_at(resource.location, message=f"no azure-lb is colocated with {resource.id}, unlike the other VIP: the load balancer does not know which node has it")
+        elif resource.type == "aws-vpc-move-ip" and network(resource.value("ip")) in node_networks:
+            yield diagnostic_at(resource.parameters["ip"][1], message=f"{resource.id}: {resource.value('ip')} is in the network of a node, so no route can point to it. Use an address outside the VPC's range")
 
 
 @cib_rule("number-twice", "the agents' metadata: lun, port", SHOWN_BY_POWER_LOSS)
 def number_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two units of one number in a target, two services behind one port of the load balancer's probe."""
+    """Two LUNs of one iSCSI target have the same number, or two azure-lb probes have the same port."""
     seen: dict[tuple[str, ...], Primitive] = {}
-    for one in config.cib.resources:
-        key = {"iSCSILogicalUnit": (one.value("target_iqn"), one.value("lun")),
-               "azure-lb": ("", one.value("port"))}.get(one.type)
-        first = seen.setdefault((one.type, *key), one) if key and key[1] else one
-        if first is not one:
-            word = "lun" if one.type == "iSCSILogicalUnit" else "port"
-            yield diagnostic_at(one.parameters[word][1], first.parameters[word][1],
-                     message=f"{one.id} and {first.id} have the {word} {key[1]}: clients are led to one in the place "
-                          "of the other")
+    for resource in config.cib.resources:
+        key = {"iSCSILogicalUnit": (resource.value("target_iqn"), resource.value("lun")),
+               "azure-lb": ("", resource.value("port"))}.get(resource.type)
+        first = seen.setdefault((resource.type, *key), resource) if key and key[1] else resource
+        if first is not resource:
+            parameter = "lun" if resource.type == "iSCSILogicalUnit" else "port"
+            yield diagnostic_at(resource.parameters[parameter][1], first.parameters[parameter][1],
+                     message=f"{resource.id} and {first.id} both have the {parameter} {key[1]}: clients reach the wrong one")
 
 
 @cib_rule("ers-beside-ascs", "SAP, enqueue replication: it runs on another node", SHOWN_BY_POWER_LOSS)
-def replication(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The copy of the locks dies with the original."""
+def ers_beside_ascs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """SAP's enqueue replication server is colocated with the central services, or lacks IS_ERS."""
     cib = config.cib
-    instances = [one for one in cib.resources if one.type == "SAPInstance"]
-    copies = {one.top_level_id for one in instances if is_true(one.parameters, "IS_ERS", False)}
-    others = {one.top_level_id for one in instances} - copies
-    for one in instances:
-        if re.search(r"_ERS\d\d_", one.value("InstanceName")) and not is_true(one.parameters, "IS_ERS", False):
-            yield diagnostic_at(one.location, message=f"{one.id} is an enqueue replication, and IS_ERS is not set: the agent does not "
-                                     "let the central services take the locks over from it")
-    for told in cib.constraints("rsc_colocation"):
-        if points(told.get("score", "INFINITY")) > 0 and any(
-                {mine, its} & copies and {mine, its} & others for mine, its in cib.dependencies(told)):
-            yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: the enqueue replication is where its original is: when "
-                                        "that node is lost, all locks are")
+    instances = [resource for resource in cib.resources if resource.type == "SAPInstance"]
+    ers_units = {resource.top_level_id for resource in instances if is_true(resource.parameters, "IS_ERS", False)}
+    other_units = {resource.top_level_id for resource in instances} - ers_units
+    for resource in instances:
+        if re.search(r"_ERS\d\d_", resource.value("InstanceName")) and not is_true(resource.parameters, "IS_ERS", False):
+            yield diagnostic_at(resource.location, message=f"{resource.id} is an enqueue replication server, but IS_ERS is not set: the central services cannot take over its locks")
+    for colocation in cib.constraints("rsc_colocation"):
+        if points(colocation.get("score", "INFINITY")) > 0 and any(
+                {unit, with_unit} & ers_units and {unit, with_unit} & other_units for unit, with_unit in cib.dependencies(colocation)):
+            yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: the enqueue replication server is colocated with the enqueue server: when that node is lost, all locks are lost")

@@ -1,4 +1,4 @@
-"""What must lie on the disk that moves with a service, and does not: data, exports, what an NFS server remembers."""
+"""Rules for data that must be on the disk that moves with its service: databases, exports, NFS state and web pages."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.cibvalues import INFINITY, points
 from fenceline.config.convert.volumes import volume_of
 from fenceline.config.lint.addresses import DATABASES, beside, floating, listens_on
-from fenceline.config.lint.needs import NO_SERVICE, mounted_on, needs, reaches
+from fenceline.config.lint.needs import HELPER_AGENTS, mount_point, dependencies, is_constrained_to
 
-#: Parameters that are a folder of what moves.
-_FOLDERS = {"exportfs": "directory", "nfsserver": "nfs_shared_infodir", "pgsql": "pgdata", "mysql": "datadir",
+#: {agent: the parameter that names its data directory}
+_DATA_PARAMETERS = {"exportfs": "directory", "nfsserver": "nfs_shared_infodir", "pgsql": "pgdata", "mysql": "datadir",
             "mariadb": "datadir"}
-#: {a word of a daemon's own file that is a folder of what moves: who reads it}
-_WORDS = {
+#: {key in an application's own file that names a data directory: pattern of the agents that run the application}
+_DATA_KEYS = {
     **dict.fromkeys(("datadir", "innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "log_bin",
                      "relay_log"), DATABASES["mysql"]),
     "data_directory": DATABASES["pgsql"], "mail_location": re.compile("dovecot"), "queue_directory": re.compile(
@@ -28,245 +28,238 @@ _WORDS = {
     **dict.fromkeys(("local_root", "anon_root"), re.compile("vsftpd")), "dbpath": re.compile("mongod"),
     "MINIO_VOLUMES": re.compile("minio"), "path.data": re.compile("elasticsearch|opensearch"),
     "virtual_mailbox_base": re.compile(r"postfix(@.*)?"), "appBase": re.compile(r"tomcat[\d.]*"),
-    # what is copied elsewhere is on a machine of its own, mostly: these folders are the node's
+    # An archive is usually on another machine. Only these directories are certainly local to the node.
     r"archive_command\s*=\s*'.*%p\s+(?:>\s*)?(?=[\"']?/(?:var/lib|var/tmp|tmp|home|opt|root)/)": DATABASES["pgsql"],
     **dict.fromkeys(("private dir", "state directory"), re.compile(r"smbd?|samba"))}
-_WEB = re.compile(r"apache2?|httpd|nginx|lighttpd")
-_ABOUT = re.compile(r"\s*(#|</?Directory|\w*Log\s|access_log|error_log)", re.IGNORECASE)
-_ROOT = re.compile(r"^\s*(?:DocumentRoot|root|server\.document-root\s*=)\s+[\"']?(/[^\"';\s]+)", re.MULTILINE)
+_WEB_AGENT = re.compile(r"apache2?|httpd|nginx|lighttpd")
+_NOT_CONTENT = re.compile(r"\s*(#|</?Directory|\w*Log\s|access_log|error_log)", re.IGNORECASE)
+_DOCUMENT_ROOT = re.compile(r"^\s*(?:DocumentRoot|root|server\.document-root\s*=)\s+[\"']?(/[^\"';\s]+)", re.MULTILINE)
 
 
-def is_under(path: str, folder: str) -> bool:
-    """Whether ``path`` is ``folder``, or in it."""
-    return f"{path.rstrip('/')}/".startswith(f"{folder.rstrip('/')}/")
+def is_under(path: str, directory: str) -> bool:
+    """Return whether ``path`` is ``directory`` or is inside it."""
+    return f"{path.rstrip('/')}/".startswith(f"{directory.rstrip('/')}/")
 
 
-def _mounts(cib: Cib, one: Primitive) -> list[str]:
-    """Where the file systems that are always beside ``one`` are mounted; none where nobody knows them all."""
-    near = beside(cib, one)
-    parts = [other for other in cib.resources if other.top_level_id in near and other is not one]
-    if any(other.type in ("symlink", "ocf_heartbeat_symlink", "ZFS") for other in parts):
+def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
+    """Return the mount points of the file systems that always run with ``resource``, or [] if they are not all known.
+    """
+    colocated_units = beside(cib, resource)
+    colocated = [other for other in cib.resources if other.top_level_id in colocated_units and other is not resource]
+    if any(other.type in ("symlink", "ocf_heartbeat_symlink", "ZFS") for other in colocated):
         return []
-    found = [folder for other in parts if other.type == "Filesystem" and len(folder := other.value("directory")) > 1]
-    return found if len(set(found)) == len(found) else []  # one of them is wrong already
+    mount_points = [directory for other in colocated if other.type == "Filesystem" and len(directory := other.value("directory")) > 1]
+    return mount_points if len(set(mount_points)) == len(mount_points) else []  # folder-twice reports duplicates
 
 
-def data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
-    """(resource, the word that says it, folder, place) of all that is said of where data is."""
-    resources = [one for one in config.cib.resources if one.clone is None]
-    for one in resources:
-        word = _FOLDERS.get(one.type, "datadir")  # as others' own agents mostly call it
-        if one.value(word).startswith("/"):
-            yield one, word, one.value(word), one.parameters[word][1]
+def data_directories(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
+    """Yield (resource, key, directory, location) for each data directory that a parameter or file defines."""
+    resources = [resource for resource in config.cib.resources if resource.clone is None]
+    for resource in resources:
+        key = _DATA_PARAMETERS.get(resource.type, "datadir")  # the usual name in third-party agents
+        if resource.value(key).startswith("/"):
+            yield resource, key, resource.value(key), resource.parameters[key][1]
         volumes = re.findall(r"(?:-v|--volume)[= ](/(?!etc|usr|lib|dev|sys|proc|run|var/run|tmp)[^:\s]+):",
-                             one.value("run_opts"))
-        if volumes and not any(is_under(volume, mount) for volume in volumes for mount in _mounts(config.cib, one)):
-            yield one, "run_opts", volumes[0], one.parameters["run_opts"][1]
+                             resource.value("run_opts"))
+        if volumes and not any(is_under(volume, mount) for volume in volumes for mount in _colocated_mount_points(config.cib, resource)):
+            yield resource, "run_opts", volumes[0], resource.parameters["run_opts"][1]
     for source, number, line in numbered_lines(config.service_files):
-        match = next(((word, found[1], kind) for word, kind in _WORDS.items() if (found := re.match(
-            rf"\s*(?:<Host\b.*\s)?{word.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)", line, re.I))),
+        match = next(((key, key_match[1], agents) for key, agents in _DATA_KEYS.items() if (key_match := re.match(
+            rf"\s*(?:<Host\b.*\s)?{key.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)", line, re.I))),
                      None)
-        told = [one for one in resources if match and match[2].fullmatch(one.type.removesuffix(".service"))]
-        if len(told) == 1:
-            yield told[0], match[0].partition("\\")[0], match[1], source.at(number)
+        owners = [resource for resource in resources if match and match[2].fullmatch(resource.type.removesuffix(".service"))]
+        if len(owners) == 1:
+            yield owners[0], match[0].partition("\\")[0], match[1], source.at(number)
 
 
-@cib_rule("not-on-its-disk", "the agent's metadata, the database's manual: what moves is on the disk that moves",
+@cib_rule("not-on-its-disk", "the agent's metadata; the database's manual: data must be on the disk that moves",
           SHOWN_BY_POWER_LOSS)
-def not_on_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A folder on the node's own disk, where others beside it are on the shared one."""
-    for one, word, folder, place in data(config):
-        mounts = _mounts(config.cib, one)
+def not_on_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A data directory is on the node's local disk, not on the shared file system of its service."""
+    for resource, key, directory, location in data_directories(config):
+        mounts = _colocated_mount_points(config.cib, resource)
         if not mounts:
-            disk = _disk_apart(config.cib, one, folder)
-            # what an agent itself is told has a rule of its own
-            if disk is not None and place not in {its for _, its in one.parameters.values()}:
-                yield diagnostic_at(*(config.cib.at(outer) for outer in one.parents[:1]), one.location, place, disk.location,
-                         message=f"{one.id}: {word}={folder} is on {disk.id}, and nothing binds the two: on another node "
-                              "there is nothing")
+            disk = _uncolocated_disk(config.cib, resource, directory)
+            # disk-not-bound covers the agent's own parameters.
+            if disk is not None and location not in {parameter_location for _, parameter_location in resource.parameters.values()}:
+                yield diagnostic_at(*(config.cib.at(group) for group in resource.parents[:1]), resource.location, location, disk.location,
+                         message=f"{resource.id}: {key}={directory} is on {disk.id}, but no constraint keeps the two together: on another node the directory is empty")
             continue
-        if any(is_under(folder, mount) for mount in mounts):
+        if any(is_under(directory, mount) for mount in mounts):
             continue
-        if one.type == "exportfs" and (one.value("fsid") in ("0", "root")
-                                       or any(is_under(mount, folder) for mount in mounts)):
-            continue  # the root of NFSv4's exports is on each node
-        near = [other.parameters["directory"][1] for other in config.cib.resources if other.type == "Filesystem"
-                and get_close_matches(folder, [other.value("directory")], 1, 0.9)]
-        yield diagnostic_at(place, *near, message=f"{one.id}: {word}={folder} is on no file system that moves with it "
-                             f"({', '.join(mounts)}): the other node has something else there, or nothing")
+        if resource.type == "exportfs" and (resource.value("fsid") in ("0", "root")
+                                       or any(is_under(mount, directory) for mount in mounts)):
+            continue  # each node has its own NFSv4 root export
+        similar_mounts = [other.parameters["directory"][1] for other in config.cib.resources if other.type == "Filesystem"
+                and get_close_matches(directory, [other.value("directory")], 1, 0.9)]
+        yield diagnostic_at(location, *similar_mounts, message=f"{resource.id}: {key}={directory} is not on a file system that moves with it ({', '.join(mounts)}): on the other node it is different or missing")
 
 
-def _disk_apart(cib: Cib, one: Primitive, folder: str) -> Primitive | None:
-    """The file system that has ``folder``, where no colocation binds ``one`` to it."""
-    disks = [other for other in cib.resources if other.clone is None and len(mounted_on(other)) > 2
-             and is_under(folder, mounted_on(other))]
-    is_bound = any(reaches(cib, "rsc_colocation", one.top_level_id, disk.top_level_id) for disk in disks)
-    return disks[0] if disks and not is_bound else None
+def _uncolocated_disk(cib: Cib, resource: Primitive, directory: str) -> Primitive | None:
+    """Return the file system that holds ``directory`` if ``resource`` is not colocated with it, otherwise None."""
+    disks = [other for other in cib.resources if other.clone is None and len(mount_point(other)) > 2
+             and is_under(directory, mount_point(other))]
+    is_colocated = any(is_constrained_to(cib, "rsc_colocation", resource.top_level_id, disk.top_level_id) for disk in disks)
+    return disks[0] if disks and not is_colocated else None
 
 
-def _unit_data(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
-    """As ``data``: the folders that the file of a unit names."""
-    for one in config.cib.resources:
-        name = f"{one.type.removesuffix('.service')}.service"
+def _systemd_unit_paths(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
+    """Yield (resource, key, path, location) for each path in the systemd unit file of a resource."""
+    for resource in config.cib.resources:
+        name = f"{resource.type.removesuffix('.service')}.service"
         for source, number, line in numbered_lines(file for file in config.service_files if file.basename == name):
             match = re.match(r"(WorkingDirectory|ExecStart|EnvironmentFile|RequiresMountsFor)=[-@+!]*(/\S+)", line)
             if match:
-                yield one, match[1], match[2], source.at(number)
+                yield resource, match[1], match[2], source.at(number)
 
 
 @cib_rule("starts-before-its-disk", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_POWER_LOSS)
-def too_early(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A service whose files are on a disk that its group mounts after it."""
-    cib, told = config.cib, set()
-    known = {(one.id, other.id) for one, other in needs(cib)}  # by its own parameters: that order is told
-    for one, word, folder, place in (*data(config), *_unit_data(config)):
-        members = cib.primitives_in.get(one.top_level_id, [])
-        later = [other for other in members[members.index(one):] if other.type == "Filesystem"
-                 and len(other.value("directory")) > 1 and is_under(folder, other.value("directory"))]
-        if later and place not in {its for _, its in one.parameters.values()} and one.id not in told \
-                and (one.id, later[0].id) not in known:
-            told.add(one.id)
-            yield diagnostic_at(*(cib.at(outer) for outer in one.parents[:1]), one.location, place,
-                     message=f"{one.id} starts before {later[0].id} is mounted, where {word} is ({folder})")
+def starts_before_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A group starts a service before it mounts the file system that holds the service's files."""
+    cib, reported = config.cib, set()
+    known = {(resource.id, other.id) for resource, other in dependencies(cib)}  # group-out-of-order reports these
+    for resource, key, directory, location in (*data_directories(config), *_systemd_unit_paths(config)):
+        members = cib.primitives_in.get(resource.top_level_id, [])
+        later = [other for other in members[members.index(resource):] if other.type == "Filesystem"
+                 and len(other.value("directory")) > 1 and is_under(directory, other.value("directory"))]
+        if later and location not in {parameter_location for _, parameter_location in resource.parameters.values()} and resource.id not in reported \
+                and (resource.id, later[0].id) not in known:
+            reported.add(resource.id)
+            yield diagnostic_at(*(cib.at(group) for group in resource.parents[:1]), resource.location, location,
+                     message=f"{resource.id} starts before {later[0].id} is mounted, which holds its {key} ({directory})")
 
 
 @cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
-def pages(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A web server that has a disk for itself, and nothing of what it serves on it."""
-    for one in config.cib.resources:
-        mounts = _mounts(config.cib, one) if _WEB.fullmatch(one.type.removesuffix(".service")) else []
-        near = beside(config.cib, one)
-        if not mounts or any(other.type not in (*STORAGE_AGENTS, *NO_SERVICE) for other in config.cib.resources
-                             if other.top_level_id in near and other is not one):
-            continue  # others may need the disk
-        told = [(file.source.at(file.source.line_of(match.start(1))), match[1])
-                for file in config.service_files for match in _ROOT.finditer(file.source.text)]
-        # who may see a folder, and where its log is, is not what is served
-        used = "\n".join(line for _, _, line in numbered_lines(config.service_files) if not _ABOUT.match(line))
-        if told and not any(re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", used) for mount in mounts):
-            yield diagnostic_at(*(place for place, _ in told),
-                     message=f"{one.id} serves {' and '.join(dict.fromkeys(path for _, path in told))}, and its disk is "
-                          f"mounted on {', '.join(mounts)}: each node has pages of its own there, or none")
+def pages_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A web server has its own shared disk, but serves nothing from it."""
+    for resource in config.cib.resources:
+        mounts = _colocated_mount_points(config.cib, resource) if _WEB_AGENT.fullmatch(resource.type.removesuffix(".service")) else []
+        colocated_units = beside(config.cib, resource)
+        if not mounts or any(other.type not in (*STORAGE_AGENTS, *HELPER_AGENTS) for other in config.cib.resources
+                             if other.top_level_id in colocated_units and other is not resource):
+            continue  # another resource may be using the disk
+        roots = [(file.source.at(file.source.line_of(match.start(1))), match[1])
+                for file in config.service_files for match in _DOCUMENT_ROOT.finditer(file.source.text)]
+        # Access rules and log paths do not define what is served.
+        content_lines = "\n".join(line for _, _, line in numbered_lines(config.service_files) if not _NOT_CONTENT.match(line))
+        if roots and not any(re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", content_lines) for mount in mounts):
+            yield diagnostic_at(*(location for location, _ in roots),
+                     message=f"{resource.id} serves {' and '.join(dict.fromkeys(path for _, path in roots))}, but its disk is mounted on {', '.join(mounts)}: each node serves its own local pages, or none")
 
 
 @cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
-def at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A daemon that has its files on one service's disk, and listens on the address of another."""
-    cib, there = config.cib, floating(config.cib)
-    mounts = [one for one in cib.resources if one.type == "Filesystem" and len(one.value("directory")) > 1]
-    told_of = {place.rpartition(":")[0] for rule in (pages, not_on_disk) for one in rule(config, _budget)
-               for place in one.locations}
-    for file in (one for one in config.service_files if len(there) > 1 and one.name not in told_of):
+def listens_at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An application keeps its files on the disk of one service, but listens on the VIP of another."""
+    cib, vips = config.cib, floating(config.cib)
+    mounts = [resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1]
+    reported_files = {location.rpartition(":")[0] for rule in (pages_elsewhere, not_on_its_disk) for diagnostic in rule(config, _budget)
+               for location in diagnostic.locations}
+    for file in (candidate for candidate in config.service_files if len(vips) > 1 and candidate.name not in reported_files):
         text = file.source.text
-        used = [one for one in mounts if re.search(
-            rf"(?<![\w.-]){re.escape(one.value('directory').rstrip('/'))}(?![\w.-])", text)]
-        near = {unit for one in used for unit in beside(cib, one)}
-        for source, number, line in numbered_lines([file] if near else []):
-            said = listens_on(line.partition("#")[0])
-            told = [address for address in there if address in said]
-            if told and not any(one.top_level_id in near for address in told for one in there[address]):
-                yield diagnostic_at(source.at(number), message=f"it listens on {told[0]}, which moves with another service than its "
-                                                 "disk: when the two are on different nodes nobody reaches it")
+        used = [resource for resource in mounts if re.search(
+            rf"(?<![\w.-]){re.escape(resource.value('directory').rstrip('/'))}(?![\w.-])", text)]
+        colocated_units = {unit for resource in used for unit in beside(cib, resource)}
+        for source, number, line in numbered_lines([file] if colocated_units else []):
+            listen_addresses = listens_on(line.partition("#")[0])
+            listened_vips = [address for address in vips if address in listen_addresses]
+            if listened_vips and not any(resource.top_level_id in colocated_units for address in listened_vips for resource in vips[address]):
+                yield diagnostic_at(source.at(number), message=f"the application listens on {listened_vips[0]}, which moves with a different service than its disk: it is unreachable when the two run on different nodes")
 
 
-def may_meet(cib: Cib, one: Primitive, other: Primitive) -> bool:
-    """Whether the two may be on one node."""
-    return not any({one.top_level_id, other.top_level_id} == set(pair) for told in cib.constraints("rsc_colocation")
-                   if points(told.get("score", "INFINITY")) <= -INFINITY for pair in cib.dependencies(told))
+def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
+    """Return whether two resources may run on the same node, because no mandatory anti-colocation separates them."""
+    return not any({first.top_level_id, second.top_level_id} == set(pair) for colocation in cib.constraints("rsc_colocation")
+                   if points(colocation.get("score", "INFINITY")) <= -INFINITY for pair in cib.dependencies(colocation))
 
 
 @cib_rule("lock-not-shared", "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
           SHOWN_BY_POWER_LOSS)
-def not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A lock by which the nodes agree, on each node's own disk."""
-    shared = [one.value("directory") for one in config.cib.resources
-              if one.type == "Filesystem" and one.clone is not None and one.value("directory")]
-    for one in config.cib.resources:
-        lock = one.value("ctdb_recovery_lock")
-        if one.type == "CTDB" and lock.startswith("/") and shared and not any(is_under(lock, to) for to in shared):
-            yield diagnostic_at(one.parameters["ctdb_recovery_lock"][1],
-                     message=f"{one.id}: {lock} is on no file system that all nodes have ({', '.join(shared)}): each "
-                          "holds its own lock, and all are the first")
+def lock_not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """CTDB's recovery lock is not on a file system that all nodes share."""
+    shared = [resource.value("directory") for resource in config.cib.resources
+              if resource.type == "Filesystem" and resource.clone is not None and resource.value("directory")]
+    for resource in config.cib.resources:
+        lock = resource.value("ctdb_recovery_lock")
+        if resource.type == "CTDB" and lock.startswith("/") and shared and not any(is_under(lock, directory) for directory in shared):
+            yield diagnostic_at(resource.parameters["ctdb_recovery_lock"][1],
+                     message=f"{resource.id}: {lock} is not on a file system that all nodes share ({', '.join(shared)}): each node takes its own lock and acts as the recovery master")
 
 
 @cib_rule("folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS)
-def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two file systems in one folder hide each other; two exports of one fsid are one for their clients."""
-    for type_, word, what in (("Filesystem", "directory", "are mounted on"), ("exportfs", "fsid", "have the fsid")):
+def folder_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Two file systems have the same mount point, or two exports have the same fsid."""
+    for agent, parameter, problem in (("Filesystem", "directory", "are mounted on"), ("exportfs", "fsid", "have the fsid")):
         seen: dict[str, Primitive] = {}
-        for one in config.cib.resources:
-            value = one.value(word).rstrip("/")
-            if one.type != type_ or not value:
+        for resource in config.cib.resources:
+            value = resource.value(parameter).rstrip("/")
+            if resource.type != agent or not value:
                 continue
-            first = seen.setdefault(value, one)
-            # an export for other clients, a cluster's file system in two services
-            its = "directory" if type_ == "exportfs" else "device"
-            same = first.value(its) == one.value(its)
-            if first is not one and not same and may_meet(config.cib, one, first):
-                ends = "the later one hides the first" if type_ == "Filesystem" else \
-                    "clients take one for the other after a failover"
-                yield diagnostic_at(one.parameters[word][1], first.parameters[word][1],
-                         message=f"{one.id} and {first.id} {what} {value}: {ends}")
+            first = seen.setdefault(value, resource)
+            # It is fine to export one directory to different clients, or to use one cluster file system in two
+            # services.
+            identity = "directory" if agent == "exportfs" else "device"
+            same = first.value(identity) == resource.value(identity)
+            if first is not resource and not same and may_share_node(config.cib, resource, first):
+                consequence = "the later one hides the first" if agent == "Filesystem" else \
+                    "clients confuse the two after a failover"
+                yield diagnostic_at(resource.parameters[parameter][1], first.parameters[parameter][1],
+                         message=f"{resource.id} and {first.id} {problem} {value}: {consequence}")
 
 
-def _volume(one: Primitive) -> tuple[str, str]:
-    """(volume group, volume) of what is mounted, or offered; ("", "") where it is none of LVM's."""
-    return volume_of(one.value("device") or one.value("path"))
+def _volume(resource: Primitive) -> tuple[str, str]:
+    """Return (volume group, volume) of the device that a resource mounts or exports, or ("", "") if it is not LVM."""
+    return volume_of(resource.value("device") or resource.value("path"))
 
 
 @cib_rule("volume-not-active", "ocf_heartbeat_LVM-activate(7): vgname, lvname", SHOWN_BY_POWER_LOSS)
-def not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A volume beside others that the cluster activates, which nobody does for it."""
+def volume_not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The cluster does not activate the logical volume or volume group that a resource needs."""
     cib = config.cib
-    groups = [one for one in cib.resources if one.type == "LVM-activate"]
-    known = {one.value("vgname") for one in groups}
-    used = {_volume(one)[0] for one in cib.resources}
-    for one in cib.resources:
-        group, volume = _volume(one)
-        if not group or one.type not in ("Filesystem", "iSCSILogicalUnit"):
+    activators = [resource for resource in cib.resources if resource.type == "LVM-activate"]
+    activated = {resource.value("vgname") for resource in activators}
+    used = {_volume(resource)[0] for resource in cib.resources}
+    for resource in cib.resources:
+        group, volume = _volume(resource)
+        if not group or resource.type not in ("Filesystem", "iSCSILogicalUnit"):
             continue
-        mine = [part for part in groups if part.value("vgname") == group]
-        beside_ = [part for part in groups if part.top_level_id == one.top_level_id]
-        if mine and all(part.value("lvname") not in ("", volume) for part in mine):
-            yield diagnostic_at(*(part.parameters["lvname"][1] for part in mine), one.location,
-                     message=f"{one.id} needs the volume {volume}, and {mine[0].id} activates {mine[0].value('lvname')} "
-                          "alone: it can't be mounted")
-        elif not mine and beside_ and known <= used:
-            word = "device" if "device" in one.parameters else "path"
-            yield diagnostic_at(one.parameters[word][1], message=f"{one.id} needs the volume group {group}, and the cluster "
-                                                   f"activates {', '.join(sorted(known))}: it can't be mounted")
+        same_group = [activator for activator in activators if activator.value("vgname") == group]
+        same_unit = [activator for activator in activators if activator.top_level_id == resource.top_level_id]
+        if same_group and all(activator.value("lvname") not in ("", volume) for activator in same_group):
+            yield diagnostic_at(*(activator.parameters["lvname"][1] for activator in same_group), resource.location,
+                     message=f"{resource.id} needs the volume {volume}, but {same_group[0].id} activates only {same_group[0].value('lvname')}: it cannot be mounted")
+        elif not same_group and same_unit and activated <= used:
+            parameter = "device" if "device" in resource.parameters else "path"
+            yield diagnostic_at(resource.parameters[parameter][1], message=f"{resource.id} needs the volume group {group}, but the cluster activates {', '.join(sorted(activated))}: it cannot be mounted")
 
 
 @cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
-def by_turn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A disk that comes when iSCSI logs in, and is called by the order in which disks come."""
-    for one in config.cib.resources:
-        device, beside_ = one.value("device"), config.cib.primitives_in[one.top_level_id]
-        if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in beside_):
-            yield diagnostic_at(one.parameters["device"][1],
-                     message=f"{one.id}: {device}: a disk of iSCSI gets such a name in the order in which disks are "
-                          "found: on another node it may be another disk; /dev/disk/by-path has one that stays")
+def disk_by_its_turn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An iSCSI disk is used by its /dev/sdX name, which depends on the order of discovery."""
+    for resource in config.cib.resources:
+        device, members = resource.value("device"), config.cib.primitives_in[resource.top_level_id]
+        if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in members):
+            yield diagnostic_at(resource.parameters["device"][1],
+                     message=f"{resource.id}: {device}: iSCSI disks get these names in the order of discovery, so on another node this may be a different disk. Use a name in /dev/disk/by-path")
 
 
 @cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", SHOWN_BY_POWER_LOSS)
-def other_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A volume group that nothing uses, beside a disk of one that nothing activates."""
+def volume_group_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The cluster activates an unused volume group, while a colocated resource needs one that is never activated."""
     cib = config.cib
-    groups = {one.value("vgname") or one.value("volgrpname"): one for one in cib.resources
-              if one.type in ("LVM", "LVM-activate")}
-    for name, one in groups.items():
-        near = beside(cib, one)
-        others = [part for part in cib.resources if part is not one and part.type not in ("LVM", "LVM-activate")]
-        words = [value for part in others for value, _ in part.parameters.values()]
-        if not name or any(re.search(rf"(?<![\w-]){re.escape(name)}(?!\w)", word.replace("--", "-")) for word in words):
+    groups = {resource.value("vgname") or resource.value("volgrpname"): resource for resource in cib.resources
+              if resource.type in ("LVM", "LVM-activate")}
+    for name, activator in groups.items():
+        colocated_units = beside(cib, activator)
+        others = [resource for resource in cib.resources if resource is not activator and resource.type not in ("LVM", "LVM-activate")]
+        values = [value for resource in others for value, _ in resource.parameters.values()]
+        if not name or any(re.search(rf"(?<![\w-]){re.escape(name)}(?!\w)", text.replace("--", "-")) for text in values):
             continue
-        for part in others:
-            group = _volume(part)[0]
-            if (part.type in ("Filesystem", "iSCSILogicalUnit") and part.top_level_id in near and group
+        for resource in others:
+            group = _volume(resource)[0]
+            if (resource.type in ("Filesystem", "iSCSILogicalUnit") and resource.top_level_id in colocated_units and group
                     and group not in groups):
-                word = "vgname" if "vgname" in one.parameters else "volgrpname"
-                its = "device" if "device" in part.parameters else "path"
-                yield diagnostic_at(one.parameters[word][1], part.parameters[its][1],
-                         message=f"{one.id} activates {name}, which nothing uses, and {part.id} needs {part.value(its)}: "
-                              "nobody activates that")
+                group_parameter = "vgname" if "vgname" in activator.parameters else "volgrpname"
+                device_parameter = "device" if "device" in resource.parameters else "path"
+                yield diagnostic_at(activator.parameters[group_parameter][1], resource.parameters[device_parameter][1],
+                         message=f"{activator.id} activates {name}, which nothing uses, but {resource.id} needs {resource.value(device_parameter)}, which nothing activates")
                 break

@@ -1,4 +1,4 @@
-"""Services that may be on one node, and listen on one port: who comes second does not start."""
+"""Rules for the ports on which applications listen."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from itertools import combinations
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
-from fenceline.config.lint.paths import may_meet
+from fenceline.config.lint.paths import may_share_node
 
 _ADDRESS = r"(?:([\w.*-]*|\[\S*\]):)?"
-#: (who, his files, what they must have, where he says (address, port))
+#: Patterns for (agent, file name, required content of the file, line that gives the address and the port).
 _LISTENERS = (
     (r"nginx", r".*", r"(?m)^\s*server\s*\{", rf"\s*listen\s+{_ADDRESS}(\d+)\b(?!.*\b(?:udp|quic)\b)"),
     (r"apache2?|httpd", r".*", r"", rf"\s*Listen\s+{_ADDRESS}(\d+)\b"),
@@ -24,45 +24,43 @@ _LISTENERS = (
     (r"squid", r"squid.*\.conf", r"", rf"\s*http_port\s+{_ADDRESS}(\d+)\b"),
     (r"vsftpd", r"vsftpd.*\.conf", r"", r"()listen_port\s*=\s*(\d+)"),
 )
-_ANY = ("", "*", "0.0.0.0", None)
+_WILDCARD_ADDRESSES = ("", "*", "0.0.0.0", None)
 
 
 @cib_rule("port-twice", "bind(2): EADDRINUSE", SHOWN_BY_POWER_LOSS)
-def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two services of one node on one port, or one that wants it twice."""
-    found = []
-    for who, files, has, listens in _LISTENERS:
-        mine = [one for one in config.cib.resources if re.fullmatch(who, one.type.removesuffix(".service"))]
-        for file in config.service_files if len(mine) == 1 else ():
-            # a client's part says where it asks
+def port_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Two services that can share a node listen on the same port, or one service uses a port twice."""
+    sockets = []
+    for agent, file_name, required_content, listen_line in _LISTENERS:
+        resources = [resource for resource in config.cib.resources if re.fullmatch(agent, resource.type.removesuffix(".service"))]
+        for file in config.service_files if len(resources) == 1 else ():
+            # The port in a client section is not one to listen on. Blank the section, but keep the line numbers.
             text = re.sub(r"(?ms)^\[(?:client|mysql)\b.*?(?=^\[|\Z)", lambda match: "\n" * match[0].count("\n"),
                           file.source.text)
-            if re.fullmatch(files, file.basename) and re.search(has, text):
-                found += [(mine[0], match[1], match[2], file.source.at(number))
+            if re.fullmatch(file_name, file.basename) and re.search(required_content, text):
+                sockets += [(resources[0], match[1], match[2], file.source.at(number))
                           for number, line in enumerate(text.splitlines(), 1)
-                          if (match := re.match(listens, line)) and match[2] != "0"]
-    for (one, here, port, place), (other, there, its, where) in combinations(found, 2):
-        is_same = here == there or here in _ANY or there in _ANY
-        # hosts of one server share a port, and nodes have a file each
-        if port == its and is_same and (may_meet(config.cib, one, other) if one is not other else (
-                one.type.startswith("tomcat") and place.rpartition(":")[0] == where.rpartition(":")[0])):
-            yield diagnostic_at(where, place, message=f"{other.id} and {one.id} both listen on port {port}: on one node the second "
-                                        "of them does not start" if one is not other else
-                     f"{one.id} listens on port {port} twice: it does not start as a whole")
+                          if (match := re.match(listen_line, line)) and match[2] != "0"]
+    for (first, first_address, first_port, first_location), (second, second_address, second_port, second_location) in combinations(sockets, 2):
+        addresses_overlap = first_address == second_address or first_address in _WILDCARD_ADDRESSES or second_address in _WILDCARD_ADDRESSES
+        # The virtual hosts of one server share a port, and each node has its own copy of a file.
+        if first_port == second_port and addresses_overlap and (may_share_node(config.cib, first, second) if first is not second else (
+                first.type.startswith("tomcat") and first_location.rpartition(":")[0] == second_location.rpartition(":")[0])):
+            yield diagnostic_at(second_location, first_location, message=f"{second.id} and {first.id} both listen on port {first_port}: when they share a node, the second one does not start" if first is not second else
+                     f"{first.id} listens on port {first_port} twice: it does not start completely")
 
 
 @rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
-def empty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A range that ends before it begins, and an FTP server that waits for an inetd."""
+def nobody_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A port range is empty, or vsftpd is configured for an inetd that does not exist."""
     for file in config.service_files:
-        told = read_ini(file).options
-        for (section, word), (value, place) in told.items():
-            most, there = told.get((section, word.replace("min", "max", 1)), ("", ""))
-            if re.search("min.*port|port.*min", word) and value.isdigit() and most.isdigit() and 0 < int(most) < int(
+        settings = read_ini(file).options
+        for (section, key), (value, location) in settings.items():
+            maximum, maximum_location = settings.get((section, key.replace("min", "max", 1)), ("", ""))
+            if re.search("min.*port|port.*min", key) and value.isdigit() and maximum.isdigit() and 0 < int(maximum) < int(
                     value):
-                yield diagnostic_at(place, there, message=f"{word} is {value}, and the most is {most}: there is no port between them")
-        value, place = told.get(("", "listen"), ("", ""))
-        if "vsftpd" in file.basename and value.upper() == "NO" and told.get(("", "listen_ipv6"), ("", ""))[
-                0].upper() != "YES" and not any("inetd" in one.name for one in config.service_files):
-            yield diagnostic_at(place, message="listen is off, also for IPv6: vsftpd ends at once, as it is to be started by an "
-                                 "inetd")
+                yield diagnostic_at(location, maximum_location, message=f"{key} is {value}, but the maximum is {maximum}: the port range is empty")
+        value, location = settings.get(("", "listen"), ("", ""))
+        if "vsftpd" in file.basename and value.upper() == "NO" and settings.get(("", "listen_ipv6"), ("", ""))[
+                0].upper() != "YES" and not any("inetd" in other_file.name for other_file in config.service_files):
+            yield diagnostic_at(location, message="listen and listen_ipv6 are both off: vsftpd expects to be started by inetd and exits at once")

@@ -1,4 +1,4 @@
-"""Directors of which some wait for the addresses, and the best one does not."""
+"""Rule for nopreempt on the wrong director."""
 
 from __future__ import annotations
 
@@ -10,14 +10,13 @@ from fenceline.config.lint.keepalived import instances
 
 
 @rule("nopreempt-of-the-lower", "keepalived.conf(5): nopreempt is for the one of the higher priority", SHOWN_BY_REJOIN)
-def lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """nopreempt where it means nothing, and not where it would."""
-    for name, told in instances(config).items():
-        best = max(told, key=lambda one: one.priority)
-        waits = [one for one in told if one.block.last("nopreempt")]
-        if any("weight" in one.file.source.text for one in told):
-            continue  # what nopreempt does to weights is told by their rule
-        if waits and best not in waits and not best.is_master and len({one.priority for one in told}) == len(told):
-            yield diagnostic_at(best.at("state"), *(one.at("nopreempt") for one in waits),
-                     message=f"{name}: nopreempt is on the director of the lower priority alone: the other one takes the "
-                          "addresses back as soon as it returns")
+def nopreempt_of_the_lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """nopreempt is set only on directors of lower priority, where it has no effect."""
+    for name, copies in instances(config).items():
+        highest = max(copies, key=lambda instance: instance.priority)
+        non_preempting = [instance for instance in copies if instance.block.last("nopreempt")]
+        if any("weight" in instance.file.source.text for instance in copies):
+            continue  # another rule covers nopreempt together with weights
+        if non_preempting and highest not in non_preempting and not highest.is_master and len({instance.priority for instance in copies}) == len(copies):
+            yield diagnostic_at(highest.at("state"), *(instance.at("nopreempt") for instance in non_preempting),
+                     message=f"{name}: nopreempt is set only on the director with the lower priority: the other director takes the VIPs back as soon as it returns")

@@ -12,7 +12,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import beside, own_addresses
-from fenceline.config.lint.needs import NO_SERVICE
+from fenceline.config.lint.needs import HELPER_AGENTS
 
 #: Where a proxy asks on its own node.
 _ASKS = re.compile(r"\s*(?:(?:proxy|fastcgi|uwsgi|grpc)_pass|server\s|ProxyPass(?:Match)?\s|BalancerMember\s|"
@@ -31,7 +31,7 @@ _USUAL = {"gitea": 3000, "forgejo": 3000, "grafana-server": 3000, "jenkins": 808
 
 def _behind(config: SourceConfig) -> list[Primitive]:
     """The services that a proxy may ask."""
-    return [one for one in config.cib.resources if one.type not in (*STORAGE_AGENTS, *NO_SERVICE)
+    return [one for one in config.cib.resources if one.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)
             and not _PROXIES.fullmatch(one.type.removesuffix(".service"))]
 
 
