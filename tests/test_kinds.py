@@ -154,7 +154,7 @@ def test_whoever_is_allowed_to_name_a_driver_still_needs_it():
 
 IMPORTER = '''
 import re
-from fenceline.config.convert.kinds import FileKind, file_kind
+from fenceline.config.convert.file_kinds import FileKind, file_kind
 
 def read(draft, files):
     source = files["coffee.conf"][0]
@@ -169,7 +169,7 @@ file_kind(FileKind(name="coffee.conf", order=500, words=re.compile("^drinker", r
 IMPORT = '''
 import json
 from fenceline.config.convert.combine import import_sources
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 print(json.dumps(sorted(import_sources([Source("x", "drinker anna\\ndrinker bert\\n")], "coffee").raw["nodes"])))
 '''
 

@@ -12,7 +12,7 @@ from fenceline.cli import main
 from fenceline.config.adopt import acceptance
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project import make_project
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event

@@ -11,7 +11,7 @@ from fenceline.cli import main
 from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert.combine import import_sources
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
 

@@ -7,7 +7,7 @@ import pytest
 
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project import make_project
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, read
 from tests.accept.test_findings import THREE, changed, found
 from tests.importers.files import DATA

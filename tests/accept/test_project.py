@@ -9,8 +9,8 @@ import yaml
 
 from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project import make_project
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import parse_xml
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError
 from fenceline.model.load import load_topology
 from fenceline.scenario.features import problems

@@ -13,7 +13,7 @@ from fenceline.config.adopt.project import make_project
 from fenceline.config.source.tools import Tools, ToolsError, find_tools
 from fenceline.config.convert.crmshell import read_crm
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from tests.accept.clusters import COROSYNC, CRM, GFS
 
 TOOLS = find_tools()

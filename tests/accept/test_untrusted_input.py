@@ -23,7 +23,7 @@ from fenceline.config.adopt.acceptance import write_report
 from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project import make_project
 from fenceline.config.convert import shell
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN, CRM, GFS, KEEPALIVED
 from tests.accept.test_handed import CIB
@@ -262,7 +262,7 @@ def recurse():
     (recurse, "nested too deeply"), (lambda: bytes(2**32), "2048 MiB"),
     (lambda: re.match("(a+)+$", "a" * 60 + "b"), "CPU time")])
 def test_a_multiplier_that_no_reader_limits_is_stopped(work, message, monkeypatch):
-    monkeypatch.setattr("fenceline.config.convert.limits._MAX_CPU_S", 0.3)
+    monkeypatch.setattr("fenceline.config.formats.limits._MAX_CPU_S", 0.3)
     monkeypatch.setattr("fenceline.config.adopt.project.make_project", lambda *_: work())
     with pytest.raises(FencelineError, match=f"in: .*{message}"):
         arguments = PARSER.parse_args(["adopt", write_input(Path("in"), {"crm.txt": CRM})])

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
 

@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from fenceline.config.convert.checked import topology_of
+from fenceline.config.convert.validation import validate_topology
 from fenceline.config.convert.combine import import_sources
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA
 
@@ -53,7 +53,7 @@ def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iter
         text = spoil(rng, texts[name]) if rng.random() < 0.7 else spoil(rng, spoil(rng, texts[name]))
         try:
             draft = import_sources([Source(one, text if one == name else whole) for one, whole in texts.items()], "x")
-            topology_of(draft.raw, "spoilt")
+            validate_topology(draft.raw, "spoilt")
         except FencelineError as error:
             if not error.message:
                 yield f"{files[0]}: an empty message"

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.config.convert.checked import topology_of
+from fenceline.config.convert.validation import validate_topology
 from fenceline.config.convert.combine import import_sources
-from fenceline.config.convert.source import Source, read_source
+from fenceline.config.formats.source import Source, read_source
 from fenceline.core.errors import FencelineError
 
 CASES = sorted((Path(__file__).parent / "cases").iterdir())
@@ -19,7 +19,7 @@ CASES = sorted((Path(__file__).parent / "cases").iterdir())
 def _import(case: Path):
     sources = [read_source(str(path)) for path in sorted(case.iterdir()) if path.name != "expected.yaml"]
     draft = import_sources([Source(Path(one.name).name, one.text) for one in sources], "case")
-    return topology_of(draft.raw, case.name), draft.notes
+    return validate_topology(draft.raw, case.name), draft.notes
 
 
 def _at(topology, path: str):

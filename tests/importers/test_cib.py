@@ -2,9 +2,9 @@
 
 import pytest
 
-from fenceline.config.convert.oldcib import modernised
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import parse_xml
+from fenceline.config.formats.cib.upgrade import upgrade_cib
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA, imported, line_of, source
 
@@ -86,7 +86,7 @@ def test_more_addresses_than_there_are():
 
 
 def test_a_cib_of_heartbeat_2_says_the_same_in_todays_words():
-    root = modernised(parse_xml(Source("cib.xml", """<cib><configuration><crm_config/><resources>
+    root = upgrade_cib(parse_xml(Source("cib.xml", """<cib><configuration><crm_config/><resources>
 <master_slave id="ms" notify="true"><primitive id="d" class="ocf" type="drbd"><instance_attributes id="1"><attributes>
 <nvpair id="2" name="target_role" value="stopped"/><nvpair id="p" name="drbd_resource" value="r0"/>
 </attributes></instance_attributes></primitive></master_slave></resources><constraints>

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.convert.kinds import kind_of
+from fenceline.config.convert.file_kinds import detect_kind
 from fenceline.core.errors import FencelineError
 from tests.importers import fuzz
 from tests.importers.files import DATA, imported, source
@@ -20,11 +20,11 @@ KINDS = {"r2-ha.cf": "ha.cf", "r2-haresources": "haresources", "r5-ha.cf": "ha.c
 
 @pytest.mark.parametrize(("name", "kind"), KINDS.items())
 def test_a_file_is_recognised_by_its_content(name, kind):
-    assert kind_of(source("whatever", (DATA / name).read_text())).name == kind
+    assert detect_kind(source("whatever", (DATA / name).read_text())).name == kind
 
 
 def test_a_comment_behind_the_method_is_none_of_it():
-    assert kind_of(source("x", "auth 1     # which\n1 crc   # no secret\n")).name == "authkeys"
+    assert detect_kind(source("x", "auth 1     # which\n1 crc   # no secret\n")).name == "authkeys"
 
 
 @pytest.mark.parametrize(("files", "words"), [
@@ -48,7 +48,7 @@ def test_files_that_do_not_belong_together(files, words):
     ("<html></html>", "<html> is neither a CIB .cibadmin --query. nor a cluster.conf$")])
 def test_other_files_are_refused(text, words):
     with pytest.raises(FencelineError, match=words):
-        kind_of(source("x", text))
+        detect_kind(source("x", text))
 
 
 @pytest.mark.parametrize("example", fuzz.EXAMPLES, ids=lambda example: example[0].parent.name + "-" + example[0].name)
@@ -82,8 +82,8 @@ def test_the_command_says_what_is_wrong_with_a_file(tmp_path, capsys, content, w
 
 
 def test_words_that_two_kinds_know_are_of_the_one_that_is_surer():
-    assert kind_of(source("x", "virtual_server 192.168.60.9 80 {\n}\n")).name == "keepalived.conf"
-    assert kind_of(source("x", "node one\npcs cluster setup x one\n")).name == "pcs"
+    assert detect_kind(source("x", "virtual_server 192.168.60.9 80 {\n}\n")).name == "keepalived.conf"
+    assert detect_kind(source("x", "node one\npcs cluster setup x one\n")).name == "pcs"
 
 
 def test_a_check_beside_keepalived_is_none_of_the_clusters_files():

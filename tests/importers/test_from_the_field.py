@@ -2,8 +2,8 @@
 
 import pytest
 
-from fenceline.config.convert.kinds import kind_of
-from fenceline.config.convert.source import source_of
+from fenceline.config.convert.file_kinds import detect_kind
+from fenceline.config.formats.source import decode_source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import imported, source
 
@@ -184,9 +184,9 @@ def test_what_is_so_anyway_is_no_note():
 
 def test_a_script_may_ask_docker_with_a_template_of_its_own():
     text = f"#!/bin/bash\nIP=$(docker inspect -f '{{{{ .NetworkSettings.IPAddress }}}}' a)\ncrm configure {ADDRESS}"
-    assert kind_of(source("setup.sh", text)).name == "crm"
+    assert detect_kind(source("setup.sh", text)).name == "crm"
     with pytest.raises(FencelineError, match="setup.sh:2: {{ vip }}: it is a template"):
-        kind_of(source("setup.sh", "#!/bin/bash\npcs resource create x IPaddr2 ip={{ vip }}\n"))
+        detect_kind(source("setup.sh", "#!/bin/bash\npcs resource create x IPaddr2 ip={{ vip }}\n"))
 
 
 def test_a_file_that_nothing_here_knows_does_not_keep_the_others_from_being_read():
@@ -504,9 +504,9 @@ def test_what_lies_beside_a_clusters_files_is_not_taken_for_one(name, text):
 
 def test_quotation_marks_and_dashes_of_a_page_are_those_that_were_typed():
     text = "pcs property set –f cib stonith-enabled=“false” # – as „typed“\npcs cluster setup –name ‘x’ a b\n"
-    assert source_of("p.sh", text.encode()).text == (
+    assert decode_source("p.sh", text.encode()).text == (
         'pcs property set -f cib stonith-enabled="false" # – as "typed"\npcs cluster setup --name \'x\' a b\n')
-    assert "“" in source_of("cib.xml", "<cib a='“'/>".encode()).text
+    assert "“" in decode_source("cib.xml", "<cib a='“'/>".encode()).text
 
 
 def test_the_prompt_before_what_crm_shows_is_no_statement():

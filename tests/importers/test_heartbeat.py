@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from fenceline.config.convert.checked import topology_of
+from fenceline.config.convert.validation import validate_topology
 from fenceline.config.convert.combine import import_sources
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA, imported, line_of, source
@@ -88,7 +88,7 @@ def test_authkeys_must_choose_a_method():
 def test_a_mistake_that_a_topology_is_refused_for_is_kept_and_said():
     draft = import_sources([source("ha.cf", f"{R2_CF}initdead 1\n"), source("r2-haresources")], "x")
     told = []
-    topology = topology_of(draft.raw, "ha.cf", told.append)
+    topology = validate_topology(draft.raw, "ha.cf", told.append)
     assert topology.mistakes == ("initdead-below-deadtime",) and "initdead-below-deadtime" in told[0]
 
 

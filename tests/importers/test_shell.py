@@ -8,7 +8,7 @@ from fenceline.config.convert.crmscript import statements
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.shell import read_shell, without_unknown
 from fenceline.config.convert.shellvalues import Status
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import imported, source
 from tests.importers.fuzz import spoil

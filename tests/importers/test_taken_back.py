@@ -3,7 +3,7 @@ otherwise."""
 
 import pytest
 
-from fenceline.config.convert.kinds import kind_of
+from fenceline.config.convert.file_kinds import detect_kind
 from tests.importers.files import DATA, imported, source
 
 SETUP = "pcs cluster setup demo alpha beta\n"
@@ -136,7 +136,7 @@ def test_who_alone_can_fence_is_said():
     ("x", "SSL {\n ca 1.1.1.1\n}\nvrrp_instance V {\n}\n", "keepalived.conf"),
     ("x", "crm(live)configure# node alpha\ncrm(live)configure# primitive v IPaddr2 params ip=10.0.0.1\n", "crm")])
 def test_what_a_file_is(name, text, kind):
-    assert kind_of(source(name, text)).name == kind
+    assert detect_kind(source(name, text)).name == kind
 
 
 def _director(name: str, priority: int, router_id: int = 51, more: str = "") -> str:

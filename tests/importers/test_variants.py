@@ -2,9 +2,9 @@
 
 import pytest
 
-from fenceline.config.convert.kinds import kind_of
-from fenceline.config.convert.mounts import nfs_options
-from fenceline.config.convert.source import read_source
+from fenceline.config.convert.file_kinds import detect_kind
+from fenceline.config.convert.mount_options import nfs_options
+from fenceline.config.formats.source import read_source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA, imported, source
 
@@ -225,13 +225,13 @@ def test_what_is_no_text_of_a_configuration_is_refused(tmp_path, name, content, 
     path = tmp_path / name
     path.write_bytes(content)
     with pytest.raises(FencelineError, match=words):
-        kind_of(read_source(str(path)))
+        detect_kind(read_source(str(path)))
 
 
 def test_a_script_whose_calls_stand_behind_a_function_is_known():
     text = "#!/bin/bash\nrun() {{ echo \"$@\" >&2; \"$@\"; }}\nrun {} 10.0.0.200\n"
-    assert kind_of(source("x.sh", text.format("pcs resource create v IPaddr2 ip="))).name == "pcs"
-    assert kind_of(source("x.sh", text.format("crm configure primitive v IPaddr2 params ip="))).name == "crm"
+    assert detect_kind(source("x.sh", text.format("pcs resource create v IPaddr2 ip="))).name == "pcs"
+    assert detect_kind(source("x.sh", text.format("crm configure primitive v IPaddr2 params ip="))).name == "crm"
 
 
 @pytest.mark.parametrize("content", [b"<!-- Stra\xdfe -->\n<cib/>",
@@ -240,7 +240,7 @@ def test_a_script_whose_calls_stand_behind_a_function_is_known():
 def test_a_comment_may_have_any_bytes(tmp_path, content):
     path = tmp_path / "x"
     path.write_bytes(content)
-    assert kind_of(read_source(str(path))).name in ("cib", "ha.cf")
+    assert detect_kind(read_source(str(path))).name in ("cib", "ha.cf")
 
 
 @pytest.mark.parametrize(("notify", "says"), [("yes", False), ("1", False), ("TRUE", False), ("no", True), ("", True)])

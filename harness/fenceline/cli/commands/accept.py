@@ -19,11 +19,11 @@ def adopt(args: argparse.Namespace) -> int:
     from fenceline.config.source.input_files import read_input_files, unread_messages
     from fenceline.config.adopt.project import make_project
     from fenceline.config.source.tools import find_tools
-    from fenceline.config.convert.limits import bounded
+    from fenceline.config.formats.limits import resource_limits
     from fenceline.core.masking import mask, masked_errors, one_line
 
     tools = find_tools()
-    with masked_errors(), bounded(", ".join(args.files)):
+    with masked_errors(), resource_limits(", ".join(args.files)):
         files = read_input_files(args.files)
         project = make_project(files, args.name, args.budget, frozenset(args.stand_in), tools)
     folder = Path(args.into) if args.into else _default_folder(project.topology.name)

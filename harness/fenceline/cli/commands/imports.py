@@ -8,8 +8,8 @@ from collections.abc import Sequence
 
 import yaml
 
-from fenceline.config.convert.limits import bounded
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.limits import resource_limits
+from fenceline.config.formats.source import Source
 from fenceline.core.masking import masked_errors
 
 
@@ -20,18 +20,18 @@ def import_files(args: argparse.Namespace) -> int:
         FencelineError: a file can't be read, or describes no cluster that could be run.
     """
     from fenceline.config.source.archives import read_sources
-    from fenceline.config.convert.checked import topology_of
+    from fenceline.config.convert.validation import validate_topology
     from fenceline.config.convert.combine import import_sources
-    from fenceline.config.convert.secret_search import without_secrets
+    from fenceline.config.convert.inputs.secret_search import without_secrets
 
-    with masked_errors(), bounded(", ".join(args.files)):
+    with masked_errors(), resource_limits(", ".join(args.files)):
         sources, lost = without_secrets(read_sources(args.files)), []
         if [one.name for one in sources] != args.files:
             sources, lost = _unpacked(sources, args.files)
         found = import_sources(sources, args.name)
         for name, why in lost:
             found.note(name, f"{why}: nothing of it is read")
-        topology_of(found.raw, " and ".join(args.files), lambda text: found.note(args.files[0], text))
+        validate_topology(found.raw, " and ".join(args.files), lambda text: found.note(args.files[0], text))
     for note in found.notes:
         print(note, file=sys.stderr)
     print("# imported; what it does not say, or says otherwise than the original:")
@@ -44,7 +44,7 @@ def _unpacked(sources: Sequence[Source], paths: Sequence[str]) -> tuple[list[Sou
     it is not read)])."""
     from fenceline.config.source.input_files import NO_TEXT, classify_unpacked
     from fenceline.config.source.file_selection import select_files
-    from fenceline.config.convert.kinds import IMPORTERS
+    from fenceline.config.convert.file_kinds import IMPORTERS
 
     files, same_elsewhere = select_files(classify_unpacked(sources, paths))
     lost = [(one.name, one.source.why if one.kind == NO_TEXT else "no cluster's own file") for one in files
@@ -54,7 +54,7 @@ def _unpacked(sources: Sequence[Source], paths: Sequence[str]) -> tuple[list[Sou
         if one.kind not in IMPORTERS:
             continue
         same = found.setdefault(one.kind, [])
-        if same and not IMPORTERS[one.kind].several:
+        if same and not IMPORTERS[one.kind].allows_several:
             lost.append((one.name, f"that of another node, as {same[0].name} is"))
         else:
             same.append(one.source)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from fenceline.config.convert.cibbuild import add_pairs
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.cib.builder import add_pairs
+from fenceline.config.formats.xml_tree import Element
 
 USER = ("username", "login", "userid")
 _PASSWORD = ("password", "passwd")

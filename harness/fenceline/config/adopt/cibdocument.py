@@ -7,7 +7,7 @@ from xml.etree import ElementTree as ET
 
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.fate import Fates
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
 from fenceline.model.pacemakerwords import cib_head
 

@@ -16,9 +16,9 @@ from fenceline.config.adopt.project_paths import is_active, is_guest_path
 from fenceline.config.adopt.shape import Shape
 from fenceline.config.adopt.standins import AGENT as STANDIN
 from fenceline.config.adopt.standins import PROGRAM, SERVER, TABLE, StandIn, fence_agent, fence_plugin, unit
-from fenceline.config.convert.cibbuild import add_pairs
+from fenceline.config.formats.cib.builder import add_pairs
 from fenceline.config.convert.fencedevices import TOYS
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import is_secret
 from fenceline.model.load import parse_topology

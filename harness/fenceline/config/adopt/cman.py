@@ -11,12 +11,12 @@ from dataclasses import replace
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.convert.cibbuild import CibBuilder, Word, add, add_operation, add_pairs
-from fenceline.config.convert.cibvalues import seconds, shown
+from fenceline.config.formats.cib.builder import CibBuilder, Word, add_element, add_operation, add_pairs
+from fenceline.config.formats.cib.values import parse_seconds, format_pair
 from fenceline.config.convert.cman import membership
 from fenceline.config.convert.failoverdomain import is_set
 from fenceline.config.convert.rhcs import resources_of, started
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 
 _INFINITY = "INFINITY"
 #: A service with so many points stays where it is, whatever its failover domain prefers (1000 at most); it goes where
@@ -45,7 +45,7 @@ def on_pacemaker(config: SourceConfig, fates: Fates) -> SourceConfig:
     made = CibBuilder()
     members = {one.get("name"): one for block in root.all("clusternodes") for one in block.all("clusternode")}
     for name, one in members.items():
-        add(made.section("nodes"), "node", one.line, id=one.get("nodeid"), uname=name)
+        add_element(made.section("nodes"), "node", one.line, id=one.get("nodeid"), uname=name)
     clustered = any(one.tag == "clusterfs" for one in root.walk())
     add_pairs(made.section("crm_config"), "cluster_property_set", [
         ("stonith-enabled", "true"), ("stonith-timeout", "120s"), ("cluster-name", root.get("name", "cman")),
@@ -61,7 +61,7 @@ def on_pacemaker(config: SourceConfig, fates: Fates) -> SourceConfig:
     for one in root.walk():
         known = _SAID.get(one.tag, {"name", "ref"})
         if one.tag not in _NO_BEARING and known is not None:
-            told = [shown(word, value) for word, value in one.attributes.items() if word not in known]
+            told = [format_pair(word, value) for word, value in one.attributes.items() if word not in known]
             if told:
                 fates.say(source.at(one.line), "left out", f"<{one.tag}> {', '.join(told)}")
     return replace(config, cib=Cib(source, made.root), corosync=BlockFile(source, membership(root)))
@@ -91,12 +91,12 @@ def _devices(made: CibBuilder, root: Element, members: dict[str, Element]) -> No
             devices = list(dict.fromkeys(_id(one.get("name")) for one in method.all("device")
                                          if one.get("name") in known))
             if levelled and devices:
-                add(made.section("fencing-topology"), "fencing-level", method.line, index=str(index), target=name,
+                add_element(made.section("fencing-topology"), "fencing-level", method.line, index=str(index), target=name,
                     devices=",".join(devices))
     for name, one in known.items():
         if name not in used:
             continue
-        primitive = add(made.section("resources"), "primitive", one.line, id=_id(name), **{"class": "stonith"},
+        primitive = add_element(made.section("resources"), "primitive", one.line, id=_id(name), **{"class": "stonith"},
                         type=one.get("agent"))
         hosts = used[name]
         pairs = [(word, value) for word, value in one.attributes.items() if word not in ("name", "agent", "delay")]
@@ -126,13 +126,13 @@ def _service(made: CibBuilder, service: Element, shared: dict[tuple[str, str], E
         own = f"{name}-{_id(told.get('name') or told.get('address').split('/')[0] or told.tag)}"
         while made.find(own):
             own += "-x"
-        made_one = add(resources, "primitive", one.line, id=own, **_agent(told))
+        made_one = add_element(resources, "primitive", one.line, id=own, **_agent(told))
         # what several services share is said where they name it
         line = told.line if uses[one.tag, one.get("ref")] == 1 else one.line
         add_pairs(made_one, "instance_attributes", ((Word(word, line), value) for word, value in _parameters(told)),
                   one.line)
-        status = next((seconds(action.get("interval")) for action in (*one.all("action"), *told.all("action"))
-                       if action.get("name") in ("status", "monitor") and seconds(action.get("interval"))), None)
+        status = next((parse_seconds(action.get("interval")) for action in (*one.all("action"), *told.all("action"))
+                       if action.get("name") in ("status", "monitor") and parse_seconds(action.get("interval"))), None)
         fail = ["on-fail=stop"] if service.get("recovery") in ("disable", "restart-disable") else []
         for action, interval in (("start", 0), ("stop", 0), ("monitor", status or (20 if told.tag == "ip" else 30))):
             add_operation(made_one, [action, f"interval={interval:g}s", "timeout=120s",

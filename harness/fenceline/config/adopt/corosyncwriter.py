@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.layout import Layout
 from fenceline.config.source.source_config import BlockFile
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.votequorum import QUORUM_HOST
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology

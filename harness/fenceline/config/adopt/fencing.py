@@ -13,7 +13,7 @@ from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVAT
 from fenceline.config.adopt.layout import Layout
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.outlets import Outlets
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
@@ -46,7 +46,7 @@ class Fencing:
         if not cib.is_on("stonith-enabled", True) or not (cib.devices or cib.has_watchdog):
             return {"method": "none"}
         timeout = self._original.option("stonith-timeout")
-        found: dict[str, Any] = {"method": "ipmi", "timeout": format_duration((seconds(timeout.value) if timeout
+        found: dict[str, Any] = {"method": "ipmi", "timeout": format_duration((parse_seconds(timeout.value) if timeout
                                                                                else None) or 60.0)}
         action = self._original.option("stonith-action")
         if action and action.value.lower() in ("off", "poweroff"):
@@ -71,7 +71,7 @@ class Fencing:
         disks = [one for _, words in told for one in re.split(r"[;\s]+", " ".join(words)) if one] or [
             disk for disk, _ in dump] or ["/dev/fenceline/sbd"]
         told = settings.all("sbd_watchdog_timeout") if settings else []
-        usual = seconds(told[-1][1][0]) if told and told[-1][1] else None
+        usual = parse_seconds(told[-1][1][0]) if told and told[-1][1] else None
         watchdog = max((float(values["watchdog"].value) for _, values in dump if "watchdog" in values),
                        default=usual or 5.0)
         if _is_diskless(self._cib):

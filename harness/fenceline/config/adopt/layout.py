@@ -14,9 +14,9 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS, fence_targets
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.draftparts import ELSEWHERE
-from fenceline.config.convert.names import identifier
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.convert.draft_resources import FALLBACK_NETWORK
+from fenceline.config.formats.names import identifier
 from fenceline.config.convert.votequorum import QUORUM_HOST
 from fenceline.model.units import format_duration
 
@@ -133,7 +133,7 @@ class Layout:
             return None
         network = _network(address)
         if self.service is None:
-            self.service = network if network.is_private and not network.is_loopback else ELSEWHERE
+            self.service = network if network.is_private and not network.is_loopback else FALLBACK_NETWORK
         if network != self.service and not network.is_private:
             moved = self.service.network_address + (int(address) % 256 or 254)
             self.moved[one.id] = moved
@@ -156,7 +156,7 @@ class Layout:
             told = [network for one in self._original.cib.resources if one.type == "IPaddr2"
                     and (address := _ipv4(one.value("ip").split("/")[0])) is not None
                     and (network := _network(address)).is_private]
-            self.service = told[0] if told else ELSEWHERE
+            self.service = told[0] if told else FALLBACK_NETWORK
         taken = {int(address) % 256 for address in self._vips.values()} | {
             int(address) % 256 for one in self._original.cib.resources
             if (address := _ipv4(one.value("ip").split("/")[0])) is not None}
@@ -205,7 +205,7 @@ class Layout:
                 and len(whom := fence_targets(device)) == 1 and (machine := self.machine(whom[0])) is not None
                 and (address := _ipv4(next(filter(None, map(device.value, ADDRESS_PARAMETERS)), ""))) is not None}
         networks = {_network(address) for address in told.values()}
-        others = [self.service or ELSEWHERE, *(network for network, _ in self._used() if network is not None)]
+        others = [self.service or FALLBACK_NETWORK, *(network for network, _ in self._used() if network is not None)]
         can_be = (told.keys() == set(self.names.values()) and len(networks) == 1
                   and len({*told.values()} - {one[0] for one in networks} - {one[-1] for one in networks}) == len(told)
                   and all(network.is_private and not any(map(network.overlaps, others)) for network in networks))
@@ -213,7 +213,7 @@ class Layout:
 
     def _used(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """The rings; one that is in the clients' network has a network of its own here."""
-        service = self.service or ELSEWHERE
+        service = self.service or FALLBACK_NETWORK
         return [(None, {}) if network is not None and network.overlaps(service) else (network, told)
                 for network, told in self.rings]
 
@@ -222,7 +222,7 @@ class Layout:
 
     def networks(self, has_storage: bool) -> dict[str, Any]:
         """All of them."""
-        service = self.service or ELSEWHERE
+        service = self.service or FALLBACK_NETWORK
         rings = self._used()
         own = [service, *(network for network, _ in rings if network is not None), *map(_network, self.bmcs.values())]
         base = next(number for number in range(90, 250)

@@ -11,7 +11,7 @@ from fenceline.config.adopt.fate import Fates
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.drbd import import_drbd
-from fenceline.config.convert.names import identifier
+from fenceline.config.formats.names import identifier
 
 
 class Mirrors:
@@ -35,7 +35,7 @@ class Mirrors:
             if one.id in self.none:
                 fates.say(one.location, "stood in", f"{one.id}: DRBD has two replicas here: a stand-in that is promoted "
                                                  "and demoted as it is" + ("" if is_pair else "; the disk is a LUN"))
-        self.names = {one.id: self._draft.mirror(one.value("drbd_resource", "r0"), one.location)
+        self.names = {one.id: self._draft.drbd_resource(one.value("drbd_resource", "r0"), one.location)
                       for one in primitives if one.id not in self.none}
         if self.names and not config.drbd:
             place = next(one.location for one in config.cib.resources if one.id in self.names)

@@ -10,7 +10,7 @@ from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.adopt.layout import Layout
 from fenceline.config.convert.fencelevels import devices_in
-from fenceline.config.convert.names import identifier
+from fenceline.config.formats.names import identifier
 from fenceline.model.fencing import IPMI, SBD
 
 #: Agents of units whose outlets ours can be: asked as ``AGENT`` asks.

@@ -28,9 +28,9 @@ from fenceline.config.adopt.shape import Shape, check
 from fenceline.config.adopt.telling import telling
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.adopt.translated import translate
-from fenceline.config.convert.checked import topology_of
-from fenceline.config.convert.kinds import printed_by
-from fenceline.config.convert.secret_search import without_secrets
+from fenceline.config.convert.validation import validate_topology
+from fenceline.config.convert.file_kinds import tool_that_printed
+from fenceline.config.convert.inputs.secret_search import without_secrets
 from fenceline.config.lint.tickets import booth_files
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, one_line, with_throwaway_keys
@@ -115,7 +115,7 @@ def _project(config: SourceConfig, name: str | None, its_budget: Budget, finding
     running = on_pacemaker(config, fates) if config.cluster_conf is not None else config
     if running.cib is None:
         raw, made, questions = translate(config, called, its_budget, fates), {}, []
-        topology = topology_of(raw, config.files[0].name)
+        topology = validate_topology(raw, config.files[0].name)
     else:
         raw, made, questions, topology = _of_a_cib(running, called, its_budget, fates, stood_in,
                                                       _blamed(running, findings))
@@ -204,7 +204,7 @@ def _of_a_cib(config: SourceConfig, name: str, its_budget: Budget, fates: Fates,
         raise FencelineError(f"--stand-in {', '.join(sorted(stood_in - known))}: no such resource; there are "
                              f"{', '.join(sorted(known))}")
     shape = Shape(config, name, its_budget, fates, stood_in, blamed)
-    topology = topology_of(shape.raw, config.cib.source.name)
+    topology = validate_topology(shape.raw, config.cib.source.name)
     writer = CibWriter(shape, fates)
     made = {"adopted/cib.xml": (writer.text, 0o600)}
     if config.corosync is not None:
@@ -295,7 +295,7 @@ def _own_files(config: SourceConfig, fates: Fates, made: dict[str, tuple[str, in
             continue
         if config.cib is None:
             fates.say(one.name, "left out", "a service's own file: with this cluster software the services are ours")
-        elif where is None and (tool := printed_by(one.source.text)):
+        elif where is None and (tool := tool_that_printed(one.source.text)):
             fates.say(one.name, "left out", f"what {tool} prints is no configuration")
         elif where is None:
             fates.say(one.name, "left out", "nothing says where on a node it is: let its first line be a comment with "

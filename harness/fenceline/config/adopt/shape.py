@@ -20,8 +20,8 @@ from fenceline.config.source.placement import service_relations, failover_domain
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.adopt.standins import StandIn
 from fenceline.config.adopt.volumes import NFS, NFS_HOST, STORAGE_HOST, Volumes, monitor
-from fenceline.config.convert.cibvalues import points
-from fenceline.config.convert.names import identifier
+from fenceline.config.formats.cib.values import score_or_zero
+from fenceline.config.formats.names import identifier
 from fenceline.config.convert.votequorum import QUORUM_HOST
 from fenceline.core.errors import FencelineError
 from fenceline.model.placement import circle
@@ -168,7 +168,7 @@ class Shape:
         """What listens where ``units`` are, though it is no part of it: an address that is with a promoted instance."""
         if not any(part["kind"] == "vip" for part in group) or any(part.get("port") for part in group):
             return
-        told = [(points(one.get("score", "INFINITY")), *pair) for one in self.cib.constraints("rsc_colocation")
+        told = [(score_or_zero(one.get("score", "INFINITY")), *pair) for one in self.cib.constraints("rsc_colocation")
                 if one.get("with-rsc-role").lower() not in ("slave", "unpromoted") for pair in self.cib.dependencies(one)
                 if any(part.type.startswith("IPaddr") for part in self.cib.primitives_in.get(pair[0], ()))]
         for score, mine, other in told:

@@ -11,8 +11,8 @@ from fenceline.config.adopt.fate import Fates
 from fenceline.config.source.input_files import SERVICE_FILE
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.combine import import_sources
-from fenceline.config.convert.names import identifier
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.names import identifier
+from fenceline.config.formats.source import Source
 from fenceline.config.convert.vrrp import OWNER, priority_of
 from fenceline.config.lint.keepalived import proxy_weight
 from fenceline.model.units import format_duration

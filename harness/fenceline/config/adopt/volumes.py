@@ -14,8 +14,8 @@ from fenceline.config.adopt.fate import Fates
 from fenceline.config.adopt.mirrors import Mirrors
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.project_paths import is_guest_path
-from fenceline.config.convert.mounts import nfs_options
-from fenceline.config.convert.names import identifier
+from fenceline.config.convert.mount_options import nfs_options
+from fenceline.config.formats.names import identifier
 from fenceline.model.units import format_duration
 
 STORAGE_HOST, NFS_HOST = "storage-host", "nfs-server"

@@ -4,29 +4,29 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.cibvalues import (
-    STATES,
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.values import (
+    NODE_STATES,
     Settings,
-    attribute_told,
-    duration,
+    node_attribute_note,
+    convert_duration,
     is_true,
-    resolve,
-    says_nothing,
-    settings,
+    resolve_references,
+    is_default,
+    read_settings,
 )
 from fenceline.config.convert.cman import below_pacemaker
 from fenceline.config.convert.corosync import are_addresses, import_corosync, nodes_in, parse_corosync
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.fencedevices import hosts_of
 from fenceline.config.convert.hacf import messaging
-from fenceline.config.convert.kinds import FileKind, Files, file_kind
-from fenceline.config.convert.oldcib import modernised
+from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.formats.cib.upgrade import upgrade_cib
 from fenceline.config.convert.operations import USUAL
 from fenceline.config.convert.resources import Resources
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.tagged import spell_out
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.cib.tags import expand_tags
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 _SILENT = frozenset({"cluster-infrastructure", "cluster-name", "dc-version", "have-watchdog", "last-lrm-refresh",
@@ -51,26 +51,26 @@ def import_cib(draft: Draft, source: Source, root: Element,
     if found is None:
         raise FencelineError(f"{source.name} has no <configuration>: it is no whole CIB")
     draft.raw["stack"] = {"kind": "pacemaker"}
-    named = spell_out(found)
-    resolve(draft, source, found)
+    named = expand_tags(found)
+    resolve_references(draft, source, found)
     ids = _nodes(draft, source, found)
     listed = nodes_in(corosync[1]) if corosync else []
     if not draft.cluster_nodes and (not listed or are_addresses(listed)):
-        who, names = mentioned(found, draft.hosts, len(listed))
+        who, names = mentioned(found, draft.drbd_hosts, len(listed))
         for name, line in names.items():
             draft.note(source.name, f"it lists no node: here they are those that {who} name: {', '.join(names)}")
             draft.node(name, source.at(line) if line else source.name)
     for name, word, value, line in until_restart(root):
         draft.note(source.at(line), f"attribute {word}={value} of the node {name}, until it restarts: not expressed: "
-                                    f"{STATES[word]} there, here it is")
+                                    f"{NODE_STATES[word]} there, here it is")
     links = import_corosync(draft, *corosync, ids) if corosync else 1
     if not draft.cluster_nodes:
-        raise draft.refused(f"{source.name} names no node: take it from a cluster that runs (cibadmin --query), or "
+        raise draft.error_with_notes(f"{source.name} names no node: take it from a cluster that runs (cibadmin --query), or "
                             "give a corosync.conf with a nodelist along")
-    told = settings(draft, source, _gathered(found, "crm_config"), "cluster_property_set")
+    told = read_settings(draft, source, _gathered(found, "crm_config"), "cluster_property_set")
     called = {_property(name): name for name in told}
     properties = {word: told[name] for word, name in called.items()}
-    defaults = {name.replace("_", "-"): told for name, told in settings(
+    defaults = {name.replace("_", "-"): told for name, told in read_settings(
         draft, source, _gathered(found, "rsc_defaults"), "meta_attributes").items()}
     _properties(draft, properties, defaults, called)
     if corosync is None:
@@ -80,14 +80,14 @@ def import_cib(draft: Draft, source: Source, root: Element,
                                 "one heartbeat network (give corosync.conf along)")
     Resources(draft, source, found, defaults, properties).services()
     if not draft.raw["services"]:
-        raise draft.refused(f"{source.name}: nothing of its resources can be expressed")
+        raise draft.error_with_notes(f"{source.name}: nothing of its resources can be expressed")
     for section in found.children:
         is_said = section.tag == "fencing-topology" and draft.raw["fencing"]["method"] == "levels"
         if section.tag not in _SECTIONS and not is_said:
             for one in (one for one in section.children if one.tag != "tag" or one.get("id") not in named):
                 draft.note(source.at(one.line), f"<{section.tag}>: {_called(one)}: not expressed")
-    for name, (value, place) in settings(draft, source, _gathered(found, "op_defaults"), "meta_attributes").items():
-        if not says_nothing(USUAL, name, value):
+    for name, (value, place) in read_settings(draft, source, _gathered(found, "op_defaults"), "meta_attributes").items():
+        if not is_default(USUAL, name, value):
             draft.note(place, f"op_defaults {name}={value}: not expressed: operations have Fenceline's own")
     return draft.finish(links)
 
@@ -117,8 +117,8 @@ def _nodes(draft: Draft, source: Source, configuration: Element) -> dict[str, st
             draft.note(source.at(node.line), f"{name} is a {node.get('type')} node: not expressed")
         elif name:
             ids[node.get("id")] = draft.node(name, source.at(node.line))
-            for word, (value, place) in settings(draft, source, node, "instance_attributes").items():
-                if word not in asked and (told := attribute_told(name, word, value)):
+            for word, (value, place) in read_settings(draft, source, node, "instance_attributes").items():
+                if word not in asked and (told := node_attribute_note(name, word, value)):
                     draft.note(place, told)
             for one in node.all("utilization"):
                 draft.note(source.at(one.line), f"utilization of the node {name}: not expressed")
@@ -147,7 +147,7 @@ def until_restart(root: Element) -> Iterator[tuple[str, str, str, int]]:
     """(node, standby or maintenance, its value, the line) of what is set in the status of a whole CIB."""
     for state in (state for block in root.all("status") for state in block.all("node_state")):
         for one in state.walk():
-            if one.tag == "nvpair" and one.get("name") in STATES and is_true(
+            if one.tag == "nvpair" and one.get("name") in NODE_STATES and is_true(
                     {"it": (one.get("value"), "")}, "it", False):
                 yield state.get("uname"), one.get("name"), one.get("value"), one.line
 
@@ -171,25 +171,25 @@ def _properties(draft: Draft, properties: Settings, defaults: Settings, called: 
         elif name == "stonith-action":
             fencing["action"] = "off" if value.lower() in ("off", "poweroff") else "reboot"
         elif name == "stonith-timeout":
-            fencing["timeout"] = duration(draft, value, place)
+            fencing["timeout"] = convert_duration(draft, value, place)
         elif name == "dc-deadtime":
-            stack["dc_deadtime"] = duration(draft, value, place)
+            stack["dc_deadtime"] = convert_duration(draft, value, place)
         elif name == "start-failure-is-fatal":
             stack["start_failure_is_fatal"] = is_true(properties, name, True)
         elif name == "maintenance-mode":
             if is_true(properties, name, False):
                 draft.note(place, "maintenance-mode: a cluster that comes up is not in it")
-        elif name not in _SILENT and not says_nothing(_DEFAULTS, name, value):
+        elif name not in _SILENT and not is_default(_DEFAULTS, name, value):
             draft.note(place, f"{called[name]}={value}: not expressed")
     for name, (value, place) in defaults.items():
         if name == "migration-threshold":
-            stack["migration_threshold"] = 0 if value.upper().endswith("INFINITY") else draft.number(value, place)
+            stack["migration_threshold"] = 0 if value.upper().endswith("INFINITY") else draft.parse_number(value, place)
             if value.strip() == "0":
                 draft.note(place, "migration-threshold=0: there a start that fails is tried again on the same node for "
                                   "ever: here it is tried on another one")
         elif (name, value.lower()) == ("target-role", "stopped"):
             draft.note(place, "rsc_defaults: what says nothing else is stopped (target-role): here it starts")
-        elif name != "resource-stickiness" and not says_nothing(USUAL, name, value) and not (
+        elif name != "resource-stickiness" and not is_default(USUAL, name, value) and not (
                 name == "priority" and "priority-fencing-delay" in properties):
             draft.note(place, f"rsc_defaults {name}={value}: not expressed")
 
@@ -212,8 +212,8 @@ BESIDE = frozenset({"corosync.conf", "drbd.conf", "ha.cf", "authkeys", "cluster.
 
 def _read(draft: Draft, files: Files) -> None:
     source, corosync = files["cib"][0], corosync_of(draft, files)
-    import_cib(draft, source, modernised(parse_xml(source)), corosync)
+    import_cib(draft, source, upgrade_cib(parse_xml(source)), corosync)
 
 
-file_kind(FileKind(name="cib", order=60, says="a CIB (cibadmin --query)", tags=("cib", "configuration"), read=_read,
-                   beside=BESIDE))
+register_file_kind(FileKind(name="cib", order=60, label="a CIB (cibadmin --query)", tags=("cib", "configuration"), read=_read,
+                   companions=BESIDE))

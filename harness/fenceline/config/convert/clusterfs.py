@@ -4,8 +4,8 @@ lock manager where it has such a file system."""
 from __future__ import annotations
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.draftparts import SHARED
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.convert.draft_resources import CLUSTER_FILESYSTEMS
+from fenceline.config.formats.xml_tree import Element
 
 #: What locks and volumes need on each node: a topology says none of it.
 _LOCKS = frozenset({"controld", "o2cb", "clvm", "lvmlockd", "lvm-activate", "lvm"})
@@ -13,7 +13,7 @@ _LOCKS = frozenset({"controld", "o2cb", "clvm", "lvmlockd", "lvm-activate", "lvm
 
 def mounts(clone: Element) -> bool:
     """Whether ``clone`` mounts a cluster file system on every node."""
-    return any(_value(one, "fstype").lower() in SHARED for one in _primitives(clone) if one.get("type") == "Filesystem")
+    return any(_value(one, "fstype").lower() in CLUSTER_FILESYSTEMS for one in _primitives(clone) if one.get("type") == "Filesystem")
 
 
 def locks(clone: Element, configuration: Element) -> bool:
@@ -48,7 +48,7 @@ def settle(draft: Draft, place: str) -> None:
     """Without quorum who waits for locks can't stop."""
     quorum = draft.raw["stack"].setdefault("quorum", {})
     told = quorum.get("without_quorum", "stop")
-    if draft.shares_disks() and told != "freeze":
+    if draft.has_cluster_filesystem() and told != "freeze":
         quorum["without_quorum"] = "freeze"
         draft.note(place, f"no-quorum-policy {told}: freeze in its place, as a cluster file system needs it")
 

@@ -3,11 +3,11 @@ that ran on cman, as in RHEL 6."""
 
 from __future__ import annotations
 
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.cmanwords import say_cman, votes_of
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 

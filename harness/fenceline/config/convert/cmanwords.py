@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from fenceline.config.convert.cibvalues import shown
+from fenceline.config.formats.cib.values import format_pair
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 
 def say_cman(draft: Draft, source: Source, root: Element) -> None:
@@ -43,7 +43,7 @@ def _quorum_disk(draft: Draft, source: Source, quorumd: Element, votes: int) -> 
     place = source.at(quorumd.line)
     interval, tko = quorumd.get("interval", "1"), quorumd.get("tko", "10")
     if "interval" in quorumd.attributes or "tko" in quorumd.attributes:
-        dead = draft.number(interval, place) * draft.number(tko, place)
+        dead = draft.parse_number(interval, place) * draft.parse_number(tko, place)
         draft.note(place, f"quorumd interval={interval} tko={tko}: a node counts as dead after {dead} s: not "
                           "expressed: here the token alone says so")
     same = {"votes"} if quorumd.get("votes") == str(votes) else set()
@@ -57,4 +57,4 @@ def _quorum_disk(draft: Draft, source: Source, quorumd: Element, votes: int) -> 
 def say_attributes(draft: Draft, source: Source, element: Element, known: Collection[str], name: str) -> None:
     """Says which attributes of ``element`` are none of ``known``."""
     for word in sorted(set(element.attributes) - set(known)):
-        draft.note(source.at(element.line), f"{name}: {shown(word, element.get(word))}: not expressed")
+        draft.note(source.at(element.line), f"{name}: {format_pair(word, element.get(word))}: not expressed")

@@ -1,115 +1,115 @@
-"""Several files of one cluster as one topology."""
+"""Convert the files of one cluster into one topology."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.kinds import FileKind, Files, UnrecognisedError, file_kinds, is_its_own, kind_of
-from fenceline.config.convert.pages import with_shown
-from fenceline.config.convert.partly import as_far_as_known
-from fenceline.config.convert.source import Shown, Source, Spliced, joined
-from fenceline.config.convert.sourced import with_sourced
-from fenceline.config.convert.written import with_written
+from fenceline.config.convert.file_kinds import FileKind, Files, UnrecognisedError, file_kinds, is_cluster_file, detect_kind
+from fenceline.config.convert.inputs.documents import extract_code_blocks
+from fenceline.config.convert.inputs.unknown_values import resolve_unknown_values
+from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource, join_sources
+from fenceline.config.convert.inputs.sourced_files import inline_sourced_files
+from fenceline.config.convert.inputs.written_files import add_written_files
 from fenceline.core.errors import FencelineError
 
 
 def import_sources(sources: Sequence[Source], name: str) -> Draft:
-    """The topology that ``sources``, of one cluster, describe together.
+    """Convert ``sources``, the files of one cluster, into a draft topology called ``name``.
 
     Raises:
-        FencelineError: they don't belong together, something is missing, or one of them is bad.
+        FencelineError: If the files do not belong together, one is missing, or one is invalid.
     """
-    known, missing = as_far_as_known(with_shown(with_written(sources)))
+    known, unknown_notes = resolve_unknown_values(extract_code_blocks(add_written_files(sources)))
     try:
-        return _together(known, missing, name)
+        return _convert_files(known, unknown_notes, name)
     except FencelineError as error:
-        told = [f"{place}: {text}" for place, text in missing]
-        if any(one in error.message for one in told) or not told:
+        notes = [f"{location}: {text}" for location, text in unknown_notes]
+        if any(note in error.message for note in notes) or not notes:
             raise
-        raise FencelineError("\n  - ".join((error.message, *told)), error.detail) from error
+        raise FencelineError("\n  - ".join((error.message, *notes)), error.detail) from error
 
 
-def _together(sources: Sequence[Source], missing: Sequence[tuple[str, str]], name: str) -> Draft:
-    """As ``import_sources``; ``missing`` are notes about what nobody knows of ``sources``."""
+def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str, str]], name: str) -> Draft:
+    """Sort ``sources`` by kind and convert them. ``unknown_notes`` are (location, text) for values known only at run
+    time.
+    """
     files: dict[str, list[Source]] = {}
-    strange: dict[str, UnrecognisedError] = {}
-    told: list[tuple[Source, FileKind]] = []
+    unrecognised: dict[str, UnrecognisedError] = {}
+    detected: list[tuple[Source, FileKind]] = []
     for source in sources:
         try:
-            told.append((source, kind_of(source)))
+            detected.append((source, detect_kind(source)))
         except UnrecognisedError as error:
-            strange[source.name] = error
-    of_shell = [source for source, kind in told if kind.name in ("crm", "pcs")]
-    scripts, read_by = with_sourced(of_shell, [one for one in sources if one not in of_shell])
-    whole = {one.name: one for one in scripts}
-    told = [(whole.get(source.name, source), kind) for source, kind in told if source.name not in read_by]
-    strange = {name: error for name, error in strange.items() if name not in read_by}
-    alone = not any(kind.read and kind.name != "ha.cf" and is_its_own(source, kind) for source, kind in told)
-    for source, kind in told:
-        if is_its_own(source, kind, alone):
+            unrecognised[source.name] = error
+    command_files = [source for source, kind in detected if kind.name in ("crm", "pcs")]
+    scripts, sourced_by = inline_sourced_files(command_files, [candidate for candidate in sources if candidate not in command_files])
+    expanded = {candidate.name: candidate for candidate in scripts}
+    detected = [(expanded.get(source.name, source), kind) for source, kind in detected if source.name not in sourced_by]
+    unrecognised = {name: error for name, error in unrecognised.items() if name not in sourced_by}
+    alone = not any(kind.read and kind.name != "ha.cf" and is_cluster_file(source, kind) for source, kind in detected)
+    for source, kind in detected:
+        if is_cluster_file(source, kind, alone):
             files.setdefault(kind.name, []).append(source)
         else:
-            strange[source.name] = UnrecognisedError(source.name, "a service's own file")
+            unrecognised[source.name] = UnrecognisedError(source.name, "an application's file")
     if not files:
-        raise next(iter(strange.values()))
+        raise next(iter(unrecognised.values()))
     given = [kind for kind in file_kinds() if kind.name in files]
     for kind in given:
-        if kind.joins:
-            files[kind.name] = [joined(files[kind.name])]
+        if kind.concatenates:
+            files[kind.name] = [join_sources(files[kind.name])]
     clusters = [kind for kind in given if kind.read]
-    # what may stand beside another one's is no cluster of its own then
-    clusters = [kind for kind in clusters if not any(kind.name in other.beside for other in clusters)]
+    # A kind that is a companion of another given kind does not define a second cluster.
+    clusters = [kind for kind in clusters if not any(kind.name in other.companions for other in clusters)]
     if len(clusters) > 1:
         raise FencelineError(f"{' and '.join(files[kind.name][0].name for kind in clusters)} are of two clusters: "
                              f"{' and '.join(kind.name for kind in clusters)} can't be imported together")
-    draft = Draft(name, _origin(files))
-    for place, text in missing:
-        draft.note(place, text)
-    for other, error in strange.items():
-        writes = any(isinstance(one, Spliced) and one.name.startswith(f"{other}.") for one in sources)
-        draft.note(other, "of it the files are read that it writes, nothing else" if writes else
-                   f"{error.why}: nothing of it is read")
-    for page in dict.fromkeys(one.page for one in sources if isinstance(one, Shown)):
-        shown = ", ".join(str(line) for line in sorted({
-            line for one in sources if isinstance(one, Shown) and one.page == page for line in one.begins}))
-        draft.note(page, f"a page to read: what it shows from these lines on is read, nothing else of it: {shown}")
+    draft = Draft(name, _describe_origin(files))
+    for location, text in unknown_notes:
+        draft.note(location, text)
+    for other, error in unrecognised.items():
+        writes = any(isinstance(candidate, SplicedSource) and candidate.name.startswith(f"{other}.") for candidate in sources)
+        draft.note(other, "only the files that this script writes are read" if writes else
+                   f"{error.description}: the file is ignored")
+    for page in dict.fromkeys(candidate.page for candidate in sources if isinstance(candidate, DocumentExcerpt)):
+        start_lines = ", ".join(str(line) for line in sorted({
+            line for candidate in sources if isinstance(candidate, DocumentExcerpt) and candidate.page == page for line in candidate.start_lines}))
+        draft.note(page, f"a document: only the code blocks that start at these lines are read: {start_lines}")
     if not clusters:
         if len(given) != 1 or given[0].read_alone is None:
-            raise _missing(files, given, strange)
+            raise _missing_files_error(files, given, unrecognised)
         given[0].read_alone(draft, files[given[0].name])
         return draft
     cluster = clusters[0]
-    _check_together(cluster, files)
-    settlings = [kind.read_before(draft, files[kind.name]) for kind in given if kind.read_before]
+    _check_companions(cluster, files)
+    finalisers = [kind.read_before(draft, files[kind.name]) for kind in given if kind.read_before]
     if not cluster.needs <= files.keys():
-        raise _missing(files, given, strange)
+        raise _missing_files_error(files, given, unrecognised)
     cluster.read(draft, files)
-    for settle in settlings:
-        settle(draft)
+    for finalise in finalisers:
+        finalise(draft)
     return draft
 
 
-def _check_together(cluster: FileKind, files: Files) -> None:
-    """Raises:
-        FencelineError: a file has no place beside the ``cluster``'s own, or there is one too many.
-    """
-    several = {kind.name for kind in file_kinds() if kind.several}
-    for name, found in files.items():
-        if name != cluster.name and name not in cluster.beside:
-            raise FencelineError(f"{found[0].name} is a {name}: it has no place beside a {cluster.name}")
-        if len(found) > 1 and name not in several:
-            raise FencelineError(f"{found[0].name} and {found[1].name} are both a {name}: give one")
+def _check_companions(cluster: FileKind, files: Files) -> None:
+    """Raise FencelineError if a file is not a companion of ``cluster``, or if there are too many of one kind."""
+    several = {kind.name for kind in file_kinds() if kind.allows_several}
+    for name, sources in files.items():
+        if name != cluster.name and name not in cluster.companions:
+            raise FencelineError(f"{sources[0].name} is a {name}: it cannot be combined with a {cluster.name}")
+        if len(sources) > 1 and name not in several:
+            raise FencelineError(f"{sources[0].name} and {sources[1].name} are both a {name}: give one")
 
 
-def _origin(files: Files) -> str:
+def _describe_origin(files: Files) -> str:
     *first, last = files
     return f"{', '.join(first)} and {last}" if first else last
 
 
-def _missing(files: Files, given: Sequence[FileKind], strange: Mapping[str, UnrecognisedError]) -> FencelineError:
-    told = ", ".join([*(f"{source.name} ({name})" for name, found in files.items() for source in found),
-                      *(f"{name} ({error.why})" for name, error in strange.items())])
-    wanted = next((kind.together if isinstance(kind.together, str) else kind.together(files[kind.name][0])
-                   for kind in given if kind.together), "the cluster's own")
-    return FencelineError(f"there is only {told}: give {wanted} together")
+def _missing_files_error(files: Files, given: Sequence[FileKind], unrecognised: Mapping[str, UnrecognisedError]) -> FencelineError:
+    listing = ", ".join([*(f"{source.name} ({name})" for name, sources in files.items() for source in sources),
+                      *(f"{name} ({error.description})" for name, error in unrecognised.items())])
+    wanted = next((kind.required_files if isinstance(kind.required_files, str) else kind.required_files(files[kind.name][0])
+                   for kind in given if kind.required_files), "the cluster's main files")
+    return FencelineError(f"there is only {listing}: give {wanted} together")

@@ -7,12 +7,12 @@ import re
 from collections.abc import Collection, Sequence
 from itertools import combinations, pairwise, product
 
-from fenceline.config.convert.cibvalues import FALSE, INFINITY, score
+from fenceline.config.formats.cib.values import FALSE, INFINITY, parse_score
 from fenceline.config.convert.constraints import Constraints
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.rules import looks_at, said_by, scored
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 _ENDS = {"rsc_colocation": ("rsc", "with-rsc"), "rsc_order": ("first", "then")}
 _PROMOTED = ("master", "promoted")
@@ -118,7 +118,7 @@ class ConstraintReader:
         """([(nodes, their score)], the rules of which nobody can tell that beforehand)."""
         rules, node = list(location.all("rule")), self._draft.known_node(location.get("node"))
         if not rules or location.get("node"):
-            return [({node}, score(self._draft, location.get("score", "INFINITY"), place))] if node else [], rules
+            return [({node}, parse_score(self._draft, location.get("score", "INFINITY"), place))] if node else [], rules
         read = [scored(self._draft, self._source, rule, self._attributes) for rule in rules]
         return ([], rules) if None in read else ([part for parts in read for part in parts], [])
 
@@ -170,7 +170,7 @@ class ConstraintReader:
 
     def _colocation(self, one: Element, place: str, said: str) -> None:
         """Pairs of who depends and on whom; in a set each depends on the one before."""
-        points = score(self._draft, one.get("score"), place)
+        points = parse_score(self._draft, one.get("score"), place)
         if not points:
             self._draft.note(place, f"{said}: its score is {one.get('score') or 'missing, which is 0'}: Pacemaker "
                                     "ignores it: not expressed")
@@ -185,7 +185,7 @@ class ConstraintReader:
         sets = self._sets(one, place, said)
         for block in sets:
             members = self._members(block, "role")
-            own = score(self._draft, block.get("score", one.get("score")), place)
+            own = parse_score(self._draft, block.get("score", one.get("score")), place)
             if own != points:
                 self._draft.note(self._source.at(block.line), f"{said}: a set with the score {block.get('score')}: "
                                                               "not expressed")
@@ -231,7 +231,7 @@ class ConstraintReader:
         draft = self._draft
         kind = one.get("kind").lower()
         if not kind:  # as it was said before there were kinds, and as crmsh still writes it
-            kind = "optional" if one.get("score") and score(draft, one.get("score"), place) == 0 else "mandatory"
+            kind = "optional" if one.get("score") and parse_score(draft, one.get("score"), place) == 0 else "mandatory"
         if kind != "mandatory":
             draft.note(place, f"{said}: {kind}: not expressed")
             return

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fenceline.config.convert.cibvalues import INFINITY
+from fenceline.config.formats.cib.values import INFINITY
 from fenceline.config.convert.draft import Draft
 
 

@@ -7,12 +7,12 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fenceline.config.convert.blocks import Directive, parse_blocks
+from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.corosynclinks import is_ring, links_of, say_unread, value_of, values_of
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.kinds import FileKind, file_kind
-from fenceline.config.convert.names import is_address
-from fenceline.config.convert.source import Source
+from fenceline.config.convert.file_kinds import FileKind, register_file_kind
+from fenceline.config.formats.names import is_address
+from fenceline.config.formats.source import Source
 from fenceline.config.convert.votequorum import import_quorum
 from fenceline.model.units import format_duration, parse_duration
 
@@ -58,9 +58,9 @@ def import_corosync(draft: Draft, source: Source, root: Directive, ids: Mapping[
     for block in root.body:
         if block.name == "totem":
             _totem(draft, source, block, stack, len(nodes))
-            for one in () if draft.links else block.all("interface"):
+            for one in () if draft.link_addresses else block.all("interface"):
                 if is_address(value_of(one, "bindnetaddr")):
-                    draft.links[value_of(one, "bindnetaddr")] = source.at(one.line)
+                    draft.link_addresses[value_of(one, "bindnetaddr")] = source.at(one.line)
         elif block.name == "quorum" and not _is_provided(block):
             for one in block.body or ():
                 draft.note(source.at(one.line), f"quorum: {' '.join(one.words)}: there is no provider that heeds it")
@@ -105,7 +105,7 @@ def _members(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: Mappi
     is_listed = bool(left)
     for source, node in nodes:
         names, place = _names(node), source.at(node.line)
-        draft.links.update((name, place) for name in names if is_address(name))
+        draft.link_addresses.update((name, place) for name in names if is_address(name))
         found = _machine_of(draft, node, ids)
         # without a nodeid corosync takes the address as a number
         found = found or next((ids[number] for name in names for number in _as_numbers(name) if number in ids), None)
@@ -164,7 +164,7 @@ def _votes_of(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: Mapp
         told, machine = values_of(node).get("quorum_votes"), _machine_of(draft, node, ids)
         if told is None or told.value == "1":
             continue
-        votes = draft.number(told.value, source.at(told.line))
+        votes = draft.parse_number(told.value, source.at(told.line))
         keeps = is_counted and machine is not None and votes <= MOST_VOTES
         if keeps:
             draft.raw["nodes"][machine]["votes"] = votes
@@ -193,12 +193,12 @@ def _totem(draft: Draft, source: Source, block: Directive, stack: dict[str, Any]
     values = values_of(block)
     for word in ("token", "consensus", "join"):
         if word in values:
-            milliseconds = draft.number(values[word].value, source.at(values[word].line))
+            milliseconds = draft.parse_number(values[word].value, source.at(values[word].line))
             stack[word] = format_duration(milliseconds / 1000)
     if "token" not in values and "token" not in stack:
         stack["token"], since = ("3s", "since") if _is_of_3(block) else ("1s", "before")
         draft.note(source.at(block.line), f"totem has no token: {stack['token']}, corosync's own default {since} 3.1")
-    more = draft.number(value_of(block, "token_coefficient") or "650", source.at(block.line)) * (listed - 2)
+    more = draft.parse_number(value_of(block, "token_coefficient") or "650", source.at(block.line)) * (listed - 2)
     if more > 0:  # what is in the file is for two nodes
         told = stack["token"]
         stack["token"] = format_duration(parse_duration(told) + more / 1000)
@@ -219,7 +219,7 @@ def _totem(draft: Draft, source: Source, block: Directive, stack: dict[str, Any]
     say_unread(draft, source, block, _SILENT["totem"])
 
 
-file_kind(FileKind(
-    name="corosync.conf", order=90, together="a CIB (cibadmin --query) and corosync.conf",
-    words=re.compile(r"^\s*((totem|nodelist|quorum|logging|interface|aisexec|service|amf|uidgid|system|resources|"
+register_file_kind(FileKind(
+    name="corosync.conf", order=90, required_files="a CIB (cibadmin --query) and corosync.conf",
+    pattern=re.compile(r"^\s*((totem|nodelist|quorum|logging|interface|aisexec|service|amf|uidgid|system|resources|"
                      r"nozzle|event)\s*\{|compatibility:)", re.MULTILINE)))

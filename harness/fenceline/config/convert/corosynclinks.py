@@ -7,9 +7,9 @@ import re
 from collections.abc import Collection, Sequence
 from itertools import combinations
 
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 
 
 def addresses_of(node: Directive) -> dict[str, str]:

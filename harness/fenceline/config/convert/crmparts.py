@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from itertools import pairwise
 
-from fenceline.config.convert.cibbuild import add, add_operation, add_pairs, line_of, pairs
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.cib.builder import add_element, add_operation, add_pairs, line_of, split_pairs
+from fenceline.config.formats.xml_tree import Element
 
 #: What begins a part of a statement, and the set that it becomes.
 SETS = {"params": "instance_attributes", "meta": "meta_attributes", "attributes": "instance_attributes",
@@ -34,13 +34,13 @@ def _part(element: Element, part: str, told: list[str], number: int) -> None:
     if part == "op" and told:
         _operation(element, told, number)
     elif part == "operations":
-        block = next(element.all("operations"), None) or add(element, "operations", number)
-        block.attributes.update(pairs(word.lstrip("$") for word in told))
+        block = next(element.all("operations"), None) or add_element(element, "operations", number)
+        block.attributes.update(split_pairs(word.lstrip("$") for word in told))
     elif part in SETS:
         set_of_values(element, SETS[part], told, number)
     elif part == "" and told:
         # what stands before the first keyword: parameters, too
-        add_pairs(element, "instance_attributes", pairs(told), number)
+        add_pairs(element, "instance_attributes", split_pairs(told), number)
 
 
 def _operation(element: Element, words: list[str], number: int) -> None:
@@ -53,16 +53,16 @@ def _operation(element: Element, words: list[str], number: int) -> None:
 
 def set_of_values(parent: Element, tag: str, words: list[str], number: int) -> None:
     """``[$id=ID|$id-ref=ID] [SCORE:] [rule ...] NAME=VALUE...``: a set of its own, as there may be several."""
-    made = add(parent, tag, number)
+    made = add_element(parent, tag, number)
     while words and re.match(r"\$id(-ref)?=|[^=]*:$", words[0]):
         word, *words = words
         name, sign, value = word.lstrip("$").partition("=")
         made.attributes[name if sign else "score"] = value if sign else score_of(word)
     if words[:1] == ["rule"]:
-        add(made, "rule", number)
+        add_element(made, "rule", number)
         words = [word for word in words if "=" in word and word[0] != "$" and word.partition("=")[0] not in _OF_RULE]
     made.children += [Element("nvpair", {"name": str(name), "value": value}, line_of(name, number))
-                      for name, value in pairs(words)]
+                      for name, value in split_pairs(words)]
 
 
 def score_of(word: str) -> str:

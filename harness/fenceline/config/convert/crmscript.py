@@ -8,20 +8,20 @@ import re
 import shlex
 from collections.abc import Sequence
 
-from fenceline.config.convert.cibbuild import logical_lines
+from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.convert.crmends import OPTIONS
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.partly import known_pairs
-from fenceline.config.convert.sessions import NUMBERED
+from fenceline.config.convert.inputs.unknown_values import drop_unknown_pairs
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 from fenceline.config.convert.shell import read_shell, without_unknown
 from fenceline.config.convert.shellvalues import UNKNOWN, Status, is_known
-from fenceline.config.convert.source import Joined, Source
+from fenceline.config.formats.source import JoinedSource, Source
 
 #: Of crm's own shell: what it does with a configuration says nothing of it.
 _SHELL = ("commit", "exit", "quit", "bye", "end", "up", "cd", "configure", "verify", "show", "save", "load", "erase",
           "edit", "refresh", "upgrade", "cib", "ptest", "simulate", "status", "schema")
 _WITH_VALUE = ("-c", "-D", "--cib", "--display", "-H")
-_CALLS = re.compile(rf"^\s*{NUMBERED}?(?:sudo\s+(?:-\w+\s+)*)?(?:/\S*/)?crm\s", re.MULTILINE)
+_CALLS = re.compile(rf"^\s*{HISTORY_PREFIX}?(?:sudo\s+(?:-\w+\s+)*)?(?:/\S*/)?crm\s", re.MULTILINE)
 _PROMPT = re.compile(r"crm\([^)]*\)\w*#\s*")
 _BEFORE = re.compile(r"crm\([^)]*\)\w*#\s*|(?:\S*[\w~\]:/ ]*[#$]\s+)?(?:sudo\s+)?(?:/\S*/)?crm\s+(?=configure\b)")
 _STATEMENT = re.compile(r"(?:node|primitive|rsc_template|group|modgroup|clone|ms|master|bundle|location|colocation|"
@@ -51,7 +51,7 @@ def _calls(source: Source) -> bool:
 
 def statements(source: Source, draft: Draft | None = None) -> list[tuple[int, str]]:
     """[(line, text)] of ``source``, each in one line. What a script calls otherwise is a note of ``draft``."""
-    if isinstance(source, Joined) and len({_calls(part) for part in source.parts}) > 1:
+    if isinstance(source, JoinedSource) and len({_calls(part) for part in source.parts}) > 1:
         found, before = [], 0  # what crm shows, and scripts that call it
         for part in source.parts:
             found += [(before + number, text) for number, text in statements(part, draft)]
@@ -163,7 +163,7 @@ class _Script:
         if not words or words[0].startswith("#"):
             return
         if words[0] in _WITH_PAIRS:
-            text, left = known_pairs(text)
+            text, left = drop_unknown_pairs(text)
             for pair in left:
                 self._note(number, f"{' '.join(words[:2])}: {pair}: a variable that is not known: not read")
         if not is_known(text):

@@ -7,26 +7,26 @@ import re
 from collections.abc import Callable, Sequence
 
 from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
-from fenceline.config.convert.cibbuild import (
+from fenceline.config.formats.cib.builder import (
     CibBuilder,
-    add,
+    add_element,
     add_agent,
     add_operation,
     add_pairs,
     add_rule,
     line_of,
-    pairs,
-    words_of,
+    split_pairs,
+    split_statement,
 )
-from fenceline.config.convert.cibvalues import attribute_told
+from fenceline.config.formats.cib.values import node_attribute_note
 from fenceline.config.convert.crmparts import SETS, read_parts, score_of, set_of_values
 from fenceline.config.convert.crmscript import statements, with_members
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.kinds import FileKind, Files, file_kind
+from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.convert.othertools import say_other_tools
-from fenceline.config.convert.sessions import NUMBERED
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 #: Where an element stands that is none of the resources and no constraint.
@@ -80,7 +80,7 @@ class _Reader:
             self._element(text[4:], number)
             return
         try:
-            words = words_of(self._source, number, text)
+            words = split_statement(self._source, number, text)
         except ValueError as error:
             raise FencelineError(f"{self._source.at(number)}: {error}") from error
         if not words:
@@ -113,7 +113,7 @@ class _Reader:
         if not names:
             raise self._bad(number, "it names none")
         name, _, kind = names[0].partition(":")
-        node = add(self.built.section("nodes"), "node", number, id=number_of, uname=name,
+        node = add_element(self.built.section("nodes"), "node", number, id=number_of, uname=name,
                    type={"normal": "", "member": ""}.get(kind, kind))
         read_parts(node, names[1:], number)
 
@@ -123,7 +123,7 @@ class _Reader:
         name, agent, *rest = words
         resources = self.built.section("resources")
         if agent.startswith("@"):
-            made = add(resources, self._tag, number, id=name, template=agent[1:])
+            made = add_element(resources, self._tag, number, id=name, template=agent[1:])
         else:
             made = add_agent(resources, self._tag, name, agent, number)
         read_parts(made, rest, number)
@@ -193,12 +193,12 @@ class _Reader:
         found = self.built.find(name) if level == "resource" else next(
             (one for one in self.built.section("nodes").all("node") if one.get("uname") == name), None)
         if found is None and level == "node":  # another file lists them
-            if told := attribute_told(name, *pair.split("=", 1)):
+            if told := node_attribute_note(name, *pair.split("=", 1)):
                 self._draft.note(self._source.at(number), told)
         elif found is None:
             self._draft.note(self._source.at(number), f"{pair}: there is no {level} {name}")
         else:
-            add_pairs(found, "meta_attributes" if level == "resource" else "instance_attributes", pairs([pair]), number)
+            add_pairs(found, "meta_attributes" if level == "resource" else "instance_attributes", split_pairs([pair]), number)
 
     def _ticket(self, words: list[str], number: int) -> None:
         """``ID TICKET: RESOURCE[:ROLE]... [loss-policy=...]``."""
@@ -210,30 +210,30 @@ class _Reader:
             self._named(made, "rsc", "rsc-role", plain[2])
         else:
             self._sets(made, plain[2:], "role", number)
-        made.attributes.update(pairs(word for word in words if "=" in word))
+        made.attributes.update(split_pairs(word for word in words if "=" in word))
 
     def _mark(self, words: list[str], number: int) -> None:
         """``ID[:] RESOURCE...``."""
-        made = add(self.built.section("tags"), "tag", number, id=(words or [""])[0].rstrip(":"))
+        made = add_element(self.built.section("tags"), "tag", number, id=(words or [""])[0].rstrip(":"))
         for word in words[1:]:
-            add(made, "obj_ref", line_of(word, number), id=word)
+            add_element(made, "obj_ref", line_of(word, number), id=word)
 
     def _alert(self, words: list[str], number: int) -> None:
         """``ID "PATH" [attributes ...] [meta ...] [select ...] to RECIPIENT...``."""
         if len(words) < 2:
             raise self._bad(number, "it needs a name and a path")
-        made = add(self.built.section("alerts"), "alert", number, id=words[0], path=words[1])
+        made = add_element(self.built.section("alerts"), "alert", number, id=words[0], path=words[1])
         part = ""
         for word in words[2:]:
             if word in ("attributes", "meta", "select", "to"):
                 part = word
             elif part in ("attributes", "meta"):
-                add_pairs(made, SETS[part], pairs([word]), number)
+                add_pairs(made, SETS[part], split_pairs([word]), number)
             elif part == "select":
-                selected = next(made.all("select"), None) or add(made, "select", line_of(word, number))
-                add(selected, f"select_{word}", line_of(word, number))
+                selected = next(made.all("select"), None) or add_element(made, "select", line_of(word, number))
+                add_element(selected, f"select_{word}", line_of(word, number))
             elif part == "to" and word not in ("{", "}"):
-                add(made, "recipient", line_of(word, number), id=f"{words[0]}-to-{len(made.children) + 1}", value=word)
+                add_element(made, "recipient", line_of(word, number), id=f"{words[0]}-to-{len(made.children) + 1}", value=word)
 
     def _levels(self, words: list[str], number: int) -> None:
         """``NODE: DEVICES... NODE: DEVICES...``: a level each word, commas within one; without nodes: for all."""
@@ -253,7 +253,7 @@ class _Reader:
                 continue
             index += 1
             for target in targets:
-                level = add(section, "fencing-level", line_of(word, number), index=str(index), devices=word)
+                level = add_element(section, "fencing-level", line_of(word, number), index=str(index), devices=word)
                 level.attributes.update(target)
 
     def _options(self, words: list[str], number: int) -> None:
@@ -264,7 +264,7 @@ class _Reader:
         if "rule" in told:
             set_of_values(self.built.section(section), tag, words, number)
         else:
-            add_pairs(self.built.section(section), tag, pairs(told), number)
+            add_pairs(self.built.section(section), tag, split_pairs(told), number)
 
     def _location(self, words: list[str], number: int) -> None:
         if len(words) < 3:
@@ -273,7 +273,7 @@ class _Reader:
         names: list[str] = []
         if resource == "{" and "}" in rest:
             names, rest = rest[:rest.index("}")], rest[rest.index("}") + 1:]
-        settings = dict(pairs(word for word in rest if "=" in word and not word.startswith("$")
+        settings = dict(split_pairs(word for word in rest if "=" in word and not word.startswith("$")
                               and word.split("=")[0] in ("role", "resource-discovery")))
         rest = [word for word in rest if word.split("=")[0] not in settings]
         made = self.built.constraint("rsc_location", name, number, rsc="" if names else resource)
@@ -293,10 +293,10 @@ class _Reader:
             raise self._bad(number, f"{' '.join(rest)}: it must be a score with a node, or a rule")
 
     def _rule(self, parent: Element, words: list[str], number: int) -> None:
-        told = dict(pairs(word[1:] for word in words if word.startswith("$")))
+        told = dict(split_pairs(word[1:] for word in words if word.startswith("$")))
         words = [word for word in words if not word.startswith("$")]
         if "id-ref" in told:
-            add(parent, "rule", number, **told)
+            add_element(parent, "rule", number, **told)
             return
         points = score_of(words[0]) if words and words[0].endswith(":") else ""
         add_rule(parent, words[1:] if points else words, points, told.pop("role", ""), number)
@@ -327,7 +327,7 @@ class _Reader:
     def _bond(self, words: list[str], number: int) -> tuple[str, list[str], dict[str, str]]:
         """(score or kind, resources and brackets, settings) of a colocation or an order."""
         of_set = [word for word in words[1:] if re.match(r"\s*(sequential|require-all)=", word)]
-        settings = dict(pairs(word for word in words[1:] if "=" in word and word not in of_set))
+        settings = dict(split_pairs(word for word in words[1:] if "=" in word and word not in of_set))
         rest = [word for word in words[1:] if "=" not in word or word in of_set]
         points = ""
         if rest and rest[0].endswith(":"):
@@ -361,7 +361,7 @@ class _Reader:
                     block.attributes.update(own)
                 names, own, brackets = [], {}, word
             elif "=" in word:
-                own.update(pairs([word]))
+                own.update(split_pairs([word]))
             else:
                 told = word.partition(":")[2]
                 if names and told != names[-1].partition(":")[2] and brackets not in ("(", "["):
@@ -371,9 +371,9 @@ class _Reader:
 
     @staticmethod
     def _set(parent: Element, names: list[str], how: str, number: int) -> Element:
-        block = add(parent, "resource_set", number, **{how: names[-1].partition(":")[2]})
+        block = add_element(parent, "resource_set", number, **{how: names[-1].partition(":")[2]})
         for name in names:
-            add(block, "resource_ref", number, id=name.partition(":")[0])
+            add_element(block, "resource_ref", number, id=name.partition(":")[0])
         return block
 
 
@@ -382,10 +382,10 @@ def _read(draft: Draft, files: Files) -> None:
     import_cib(draft, source, read_crm(draft, source), corosync)
 
 
-file_kind(FileKind(
-    name="crm", order=70, says="crm shell text (crm configure show)", precedence=1, read=_read, beside=BESIDE,
-    joins=True,
-    words=re.compile(rf"^\s*({NUMBERED}(?=(sudo\s+)?crm\s)|"
+register_file_kind(FileKind(
+    name="crm", order=70, label="crm shell text (crm configure show)", precedence=1, read=_read, companions=BESIDE,
+    concatenates=True,
+    pattern=re.compile(rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
                      r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
                      r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?configure\s+)?"
                      r"((?<=configure )[\"']?\$[@*{]|(primitive|rsc_template)\s+\S+\s+\S+|"

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fenceline.config.convert.blocks import Directive, parse_blocks
+from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.kinds import FileKind, file_kind
-from fenceline.config.convert.names import identifier
-from fenceline.config.convert.source import Source, included
+from fenceline.config.convert.file_kinds import FileKind, register_file_kind
+from fenceline.config.formats.names import identifier
+from fenceline.config.formats.source import Source, find_included
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration, parse_size
 
@@ -83,7 +83,7 @@ def import_drbd(draft: Draft, sources: Sequence[Source]) -> Mirrors:
                  if one.body is not None and len(one.words) > 1]
     for source, root in parsed:
         for one in root.body:
-            if one.name == "include" and not included(one.value, source, sources):
+            if one.name == "include" and not find_included(one.value, source, sources):
                 draft.note(source.at(one.line), f"include {one.value}: not read: give those files along")
             elif one.name not in ("common", "resource", "global", "include"):
                 draft.note(source.at(one.line), f"{' '.join(one.words)}: not expressed")
@@ -100,7 +100,7 @@ def import_drbd(draft: Draft, sources: Sequence[Source]) -> Mirrors:
             draft.drbd_devices |= dict.fromkeys((*devices_of(one), f"drbddisk::{one.value}"), name)
     if not mirrors.places:
         draft.note(sources[0].name, "it has no resource: give the *.res files along")
-    draft.hosts = mirrors.hosts
+    draft.drbd_hosts = mirrors.hosts
     return mirrors
 
 
@@ -109,7 +109,7 @@ def mount_alone(draft: Draft, mirrors: Mirrors) -> None:
     with_disk = {host: place for host, place in mirrors.hosts.items() if host in mirrors.replicas}
     hosts = with_disk if len(with_disk) == 2 else mirrors.hosts
     if not hosts:
-        raise draft.refused("no resource names its hosts (on HOST { ... }): give the whole of drbd.conf")
+        raise draft.error_with_notes("no resource names its hosts (on HOST { ... }): give the whole of drbd.conf")
     for host, place in hosts.items():
         draft.node(host, place)
     draft.raw["stack"] = {"kind": "pacemaker", "quorum": {"policy": "two_node" if len(draft.cluster_nodes) == 2 else
@@ -157,7 +157,7 @@ def _resource(draft: Draft, source: Source, block: Directive, commons: Iterable[
             draft.drbd_devices[f"/dev/drbd/by-res/{config}"] = name
         draft.drbd_devices[f"/dev/drbd/by-res/{config}/{number}"] = name
         if name not in mirrors.places:
-            mirrors.places[name] = draft.mirrored[name] = source.at(block.line)
+            mirrors.places[name] = draft.drbd_locations[name] = source.at(block.line)
             draft.raw["storage"].setdefault("drbd", []).append({"name": name, **settings})
     if len(volumes) > 1:
         draft.note(source.at(block.line), f"{config} has {len(volumes)} volumes: a resource each, which are not "
@@ -215,7 +215,7 @@ def _option(draft: Draft, source: Source, section: str, option: Directive) -> di
         return {option.name.replace("-", "_"): words[0]}
     if option.name in _TIMES:
         name, unit, least, most = _TIMES[option.name]
-        seconds = draft.number(value, place) * unit
+        seconds = draft.parse_number(value, place) * unit
         if not least <= seconds <= most:
             draft.note(place, f"{option.name} {value}: {min(max(seconds, least), most):g} s in its place")
         return {name: format_duration(min(max(seconds, least), most))}
@@ -278,9 +278,9 @@ def _read_alone(draft: Draft, sources: Sequence[Source]) -> None:
     draft.finish()
 
 
-file_kind(FileKind(
-    name="drbd.conf", order=50, says="drbd.conf (or *.res)", several=True, read_before=_read_before,
+register_file_kind(FileKind(
+    name="drbd.conf", order=50, label="drbd.conf (or *.res)", allows_several=True, read_before=_read_before,
     read_alone=_read_alone,
     # others have blocks of these names, too: lvm.conf, with its equals signs; and nginx includes its *.conf
-    words=re.compile(r'^\s*((resource[ \t]+"?[\w.@:-]+"?|common|global)[ \t]*(#[^\n]*)?\s*\{(?!\s*[\w./]+\s*=)|'
+    pattern=re.compile(r'^\s*((resource[ \t]+"?[\w.@:-]+"?|common|global)[ \t]*(#[^\n]*)?\s*\{(?!\s*[\w./]+\s*=)|'
                      r'include\s+"?[^;\n]*(\.res|(drbd|global_common)[^;\n/]*\.conf)"?\s*;)', re.MULTILINE)))

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 _LAST = 100  # the priority of who comes last
 

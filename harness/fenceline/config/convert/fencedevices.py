@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from fenceline.config.convert.cibvalues import Settings, duration, says_nothing, settings, shown
+from fenceline.config.formats.cib.values import Settings, convert_duration, is_default, read_settings, format_pair
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.operations import USUAL, say_operation
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
 
 #: Agents that speak to a BMC, as ours does.
@@ -40,7 +40,7 @@ def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], ena
     if enabled and devices and all(device.get("type") in PRETENDERS for device in devices):
         enabled, why = False, "it says that a node is off, and switches nothing: nobody is fenced, here neither"
         draft.raw["fencing"]["method"] = "none"
-    told = [settings(draft, source, device, "instance_attributes") for device in devices]
+    told = [read_settings(draft, source, device, "instance_attributes") for device in devices]
     said = {"pcmk_reboot_action"} if told and all(
         values.get("pcmk_reboot_action", ("",))[0].lower() in ("off", "poweroff") for values in told) else set()
     if said:  # whatever Pacemaker asks them for
@@ -48,7 +48,7 @@ def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], ena
     longest = {values.get("pcmk_delay_max", ("0", ""))[0] for values in told}
     if enabled and len(longest) == 1 and longest != {"0"}:  # all of them wait as long at most
         said.add("pcmk_delay_max")
-        draft.raw["fencing"]["delay_max"] = duration(draft, longest.pop(), told[0]["pcmk_delay_max"][1])
+        draft.raw["fencing"]["delay_max"] = convert_duration(draft, longest.pop(), told[0]["pcmk_delay_max"][1])
     if enabled:
         _watch(draft, source, devices)
         _without_device(draft, source, devices)
@@ -60,11 +60,11 @@ def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], ena
         _delays(draft, name, values)
         for key, (value, where) in values.items():
             if key not in _READ | said:
-                draft.note(where, f"{name}: {shown(key, value)}: not expressed")
-        for key, (value, where) in settings(draft, source, device, "meta_attributes").items():
+                draft.note(where, f"{name}: {format_pair(key, value)}: not expressed")
+        for key, (value, where) in read_settings(draft, source, device, "meta_attributes").items():
             if (key, value.lower()) == ("target-role", "stopped"):
                 draft.note(where, f"{name} is stopped (target-role): Pacemaker fences nobody by it: here it does")
-            elif not says_nothing(USUAL, key, value):
+            elif not is_default(USUAL, key, value):
                 draft.note(where, f"{name}: {key}={value}: not expressed")
         if not enabled:
             draft.note(place, f"{name}: {why}")
@@ -92,8 +92,8 @@ def _watch(draft: Draft, source: Source, devices: Sequence[Element]) -> None:
     """How often Pacemaker looks at the devices: here at all of them as often."""
     ops = [(source.at(op.line), device.get("id"), op) for device in devices for block in device.all("operations")
            for op in block.all("op")]
-    found = [(duration(draft, op.get("interval", "0"), place), name, place) for place, name, op in ops
-             if op.get("name") == "monitor" and not says_nothing({("enabled", "false")}, "enabled", op.get("enabled"))]
+    found = [(convert_duration(draft, op.get("interval", "0"), place), name, place) for place, name, op in ops
+             if op.get("name") == "monitor" and not is_default({("enabled", "false")}, "enabled", op.get("enabled"))]
     often = min((one[0] for one in found if parse_duration(one[0])), key=parse_duration, default="")
     if often:
         draft.raw["fencing"]["watch"] = often
@@ -117,12 +117,12 @@ def _delays(draft: Draft, name: str, values: Settings) -> None:
         for one in re.split(r"[;,\s]+", text.strip()):
             host, _, wait = one.partition(":")
             if host:
-                _delay(draft, name, host, duration(draft, wait, place), place)
+                _delay(draft, name, host, convert_duration(draft, wait, place), place)
         return
     hosts = _hosts(values)
     if len(hosts) == 1:
-        _delay(draft, name, hosts[0], duration(draft, text, place), place)
-    elif parse_duration(duration(draft, text, place)):
+        _delay(draft, name, hosts[0], convert_duration(draft, text, place), place)
+    elif parse_duration(convert_duration(draft, text, place)):
         draft.note(place, f"{name}: its delay is for {len(hosts)} nodes: not expressed" if hosts else
                    f"{name}: its delay {text} is for nodes that it does not name: not expressed")
 

@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from fenceline.config.convert.cibvalues import settings
+from fenceline.config.formats.cib.values import read_settings
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.fencedevices import IPMI, hosts_in
-from fenceline.config.convert.names import identifier
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.names import identifier
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 _BMC = re.compile(r"fence_(ipmilan\w*|idrac|ilo\w*|drac\w*|imm|redfish|rsa\w*|xvm|virt|vmware\w*)|"
                   r"external/(ipmi|riloe|drac\w*|ibmrsa\w*|libvirt)")
@@ -88,7 +88,7 @@ def levels_of(draft: Draft, source: Source, configuration: Element, devices: Seq
 
 
 def _device(draft: Draft, source: Source, primitive: Element, target: str) -> Device:
-    told = {name: value for name, (value, _) in settings(draft, source, primitive, "instance_attributes").items()}
+    told = {name: value for name, (value, _) in read_settings(draft, source, primitive, "instance_attributes").items()}
     mapped = dict(re.split(r"[:=]", pair, maxsplit=1) for pair in re.split(r"[;\s]+", told.get("pcmk_host_map", ""))
                   if re.search(r"[:=]", pair))
     outlets = mapped.get(target, "")

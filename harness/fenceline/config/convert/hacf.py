@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.cibvalues import FALSE
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.values import FALSE
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 
 #: Directives that say nothing of what the cluster does when something fails.
 SILENT = frozenset({"logfile", "debugfile", "logfacility", "use_logd", "conn_logd_time", "debug", "coredumps",
@@ -49,7 +49,7 @@ def messaging(draft: Draft, source: Source) -> Directive:
         return Directive((name, value), int(line.place.rpartition(":")[2]))
     totem = [Directive(("version", "2"), 1), Directive(("token_coefficient", "0"), 1)]
     for line in settings.get("deadtime", ())[-1:]:
-        totem.append(said("token", str(round(1000 * draft.seconds(line.text, line.place))), line))
+        totem.append(said("token", str(round(1000 * draft.parse_seconds(line.text, line.place))), line))
         draft.note(line.place, f"deadtime {line.text}: Corosync's token in its place")
     if "deadtime" not in settings:
         totem.append(Directive(("token", "30000"), 1))

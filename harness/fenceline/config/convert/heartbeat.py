@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.convert.cibvalues import FALSE, TRUE
+from fenceline.config.formats.cib.values import FALSE, TRUE
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.fencedevices import PRETENDERS, but_safe
 from fenceline.config.convert.hacf import MEDIA, SILENT, Line, directives_of, runs_pacemaker
-from fenceline.config.convert.kinds import FileKind, Files, file_kind
-from fenceline.config.convert.names import identifier, is_address
-from fenceline.config.convert.source import Source
+from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.formats.names import identifier, is_address
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.units import format_duration
@@ -77,7 +77,7 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
         order = [first, *(node for node in draft.cluster_nodes if node != first)]
         draft.service(name, place, group, {"nodes": order, "failback": failback})
     if not draft.raw["services"]:
-        raise draft.refused(f"{haresources.name}: nothing of its services can be expressed")
+        raise draft.error_with_notes(f"{haresources.name}: nothing of its services can be expressed")
     return draft.finish(links)
 
 
@@ -117,9 +117,9 @@ def _links(draft: Draft, settings: dict[str, list[Line]], lines: list[tuple[str,
             for device in words if word == "bcast" else words[:1]:
                 devices.setdefault(device, line.place)
             if word == "ucast" and is_address(words[-1]):
-                draft.links[words[-1]] = line.place
+                draft.link_addresses[words[-1]] = line.place
     # an address on the card of a link is in its network
-    draft.links |= {match[1]: devices[match[2]] for _, _, resources in lines for one in resources
+    draft.link_addresses |= {match[1]: devices[match[2]] for _, _, resources in lines for one in resources
                     if (match := _ON_CARD.search(one)) and match[2] in devices}
     if len(devices) > _MOST_LINKS:
         draft.note(list(devices.values())[_MOST_LINKS], f"{len(devices)} links: {_MOST_LINKS} of them are here")
@@ -130,14 +130,14 @@ def _stack(draft: Draft, source: Source, settings: dict[str, list[Line]]) -> dic
     stack: dict[str, Any] = {"kind": "heartbeat"}
     for key in TIMES:
         if key in settings:
-            stack[key] = format_duration(draft.seconds(settings[key][-1].text, settings[key][-1].place))
+            stack[key] = format_duration(draft.parse_seconds(settings[key][-1].text, settings[key][-1].place))
     _missing_times(draft, source, stack)
-    if draft.seconds(stack["keepalive"], source.name) < _QUICKEST:
+    if draft.parse_seconds(stack["keepalive"], source.name) < _QUICKEST:
         draft.note(settings["keepalive"][-1].place, f"keepalive {settings['keepalive'][-1].text}: "
                                                     f"{format_duration(_QUICKEST)} is the quickest here")
         stack["keepalive"] = format_duration(_QUICKEST)
     if "udpport" in settings:
-        stack["udpport"] = draft.number(settings["udpport"][-1].text, settings["udpport"][-1].place)
+        stack["udpport"] = draft.parse_number(settings["udpport"][-1].text, settings["udpport"][-1].place)
     media = [word for word in settings if word in MEDIA]
     if media:
         stack["media"] = media[0]
@@ -150,7 +150,7 @@ def _stack(draft: Draft, source: Source, settings: dict[str, list[Line]]) -> dic
                 raise FencelineError(f"{settings['mcast'][0].place}: mcast: {words[1]} is no address of a group")
             stack["mcast_group"] = words[1]
             if len(words) > 2:
-                stack["udpport"] = draft.number(words[2], settings["mcast"][0].place)
+                stack["udpport"] = draft.parse_number(words[2], settings["mcast"][0].place)
     for word in media[1:]:
         for line in settings[word]:
             draft.note(line.place, f"{word} {line.text}: heartbeats travel by {media[0]} there, as on the first link")
@@ -199,7 +199,7 @@ def _pings(draft: Draft, settings: dict[str, list[Line]], stack: dict[str, Any])
 
 def _missing_times(draft: Draft, source: Source, stack: dict[str, Any]) -> None:
     """ha.cf may leave times out; heartbeat takes these then (its config.c)."""
-    seconds = {key: draft.seconds(stack[key], source.name) for key in TIMES if key in stack}
+    seconds = {key: draft.parse_seconds(stack[key], source.name) for key in TIMES if key in stack}
     seconds.setdefault("keepalive", 1.0)
     deadtime = seconds.setdefault("deadtime", 30.0)
     seconds.setdefault("warntime", deadtime / 2)
@@ -255,7 +255,7 @@ def _part(draft: Draft, word: str, place: str, group: list[dict[str, Any]]) -> d
     """One resource of haresources, or None with a note."""
     script, *arguments = word.split("::")
     if script == "drbddisk" and arguments:
-        draft.mirror(arguments[0], place)
+        draft.drbd_resource(arguments[0], place)
         return None  # promoted where its file system is mounted
     if script == "drbddisk":
         draft.note(place, "drbddisk without a name promotes every DRBD resource: here each where its file system is "
@@ -286,17 +286,17 @@ def _read(draft: Draft, files: Files) -> None:
 
 
 _TOGETHER = "ha.cf and haresources"
-file_kind(FileKind(
+register_file_kind(FileKind(
     name="ha.cf", order=10, read=_read, needs=frozenset({"haresources"}),
-    together=lambda source: "a CIB (cibadmin --query) and ha.cf" if runs_pacemaker(source) else _TOGETHER,
-    beside=frozenset({"haresources", "authkeys", "drbd.conf"}),
-    words=re.compile(r"^\s*(node|keepalive|deadtime|warntime|initdead|deadping|udpport|ucast|mcast|bcast|auto_failback|"
+    required_files=lambda source: "a CIB (cibadmin --query) and ha.cf" if runs_pacemaker(source) else _TOGETHER,
+    companions=frozenset({"haresources", "authkeys", "drbd.conf"}),
+    pattern=re.compile(r"^\s*(node|keepalive|deadtime|warntime|initdead|deadping|udpport|ucast|mcast|bcast|auto_failback|"
                      r"ping|ping_group|respawn|stonith|stonith_host|use_logd|logfacility|debugfile|logfile|"
                      r"crm(?=[ \t]+(?:on|off|yes|no|y|n|true|false|0|1|respawn|manual)\b)|"
                      r"baud|serial|autojoin|watchdog)(?![\w.-])", re.MULTILINE)))
-file_kind(FileKind(
-    name="haresources", order=20, together=_TOGETHER, precedence=-1,  # the words of others look like it
-    words=re.compile(r"^\s*(?:\$\(?)?[A-Za-z0-9][\w.)-]*[ \t].*(::|\d+\.\d+\.\d+\.\d+)", re.MULTILINE)))
-file_kind(FileKind(
-    name="authkeys", order=30, together=_TOGETHER,
-    words=re.compile(r"^\s*auth[ \t]+\d+[ \t]*(#.*)?$", re.MULTILINE)))
+register_file_kind(FileKind(
+    name="haresources", order=20, required_files=_TOGETHER, precedence=-1,  # the words of others look like it
+    pattern=re.compile(r"^\s*(?:\$\(?)?[A-Za-z0-9][\w.)-]*[ \t].*(::|\d+\.\d+\.\d+\.\d+)", re.MULTILINE)))
+register_file_kind(FileKind(
+    name="authkeys", order=30, required_files=_TOGETHER,
+    pattern=re.compile(r"^\s*auth[ \t]+\d+[ \t]*(#.*)?$", re.MULTILINE)))

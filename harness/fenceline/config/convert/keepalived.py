@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
 
-from fenceline.config.convert.blocks import Directive, parse_blocks
+from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.keepalivedtext import INCLUDES, directors_of, with_included
-from fenceline.config.convert.kinds import FileKind, file_kind
+from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.convert.lvs import balanced_by, virtual_servers
-from fenceline.config.convert.names import identifier
+from fenceline.config.formats.names import identifier
 from fenceline.config.convert.proxychecks import PROCESSES, import_proxy
-from fenceline.config.convert.source import Shown, Source
+from fenceline.config.formats.source import DocumentExcerpt, Source
 from fenceline.config.convert.vrrp import OWNER, VrrpInstance, deaf
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
@@ -79,7 +79,7 @@ def import_keepalived(draft: Draft, sources: Sequence[Source]) -> Draft:
     draft.raw["stack"] = {"kind": "keepalived"}
     services = {name: _instance(draft, directors, name, number) for number, name in enumerate(names)}
     if not draft.raw["services"]:
-        raise draft.refused(f"{first.source.name}: no vrrp_instance has a virtual_ipaddress that can be expressed")
+        raise draft.error_with_notes(f"{first.source.name}: no vrrp_instance has a virtual_ipaddress that can be expressed")
     _sync_groups(draft, first, services)
     for director in directors:
         _rest(draft, director)
@@ -165,7 +165,7 @@ def _instance(draft: Draft, directors: list[_Director], name: str, number: int) 
         _stack(draft, director, instance, number)
         _preempt_delay(draft, told)
     for one in told:
-        draft.unread(one.director.source, one.block, _READ)
+        draft.note_unknown(one.director.source, one.block, _READ)
         for block in one.block.all("authentication"):
             draft.note(one.at(block), "authentication: VRRP version 3 has none")
         for (line, _), why in deaf(told[0], one):
@@ -188,7 +188,7 @@ def _sync_groups(draft: Draft, director: _Director, services: dict[str, str | No
         else:
             name = identifier(group.value, "front")
             draft.raw["stack"].setdefault("sync_groups", {})[name] = members
-        draft.unread(director.source, group, frozenset({"group"}))
+        draft.note_unknown(director.source, group, frozenset({"group"}))
 
 
 def _members(group: Directive) -> list[str]:
@@ -201,9 +201,9 @@ def _order(draft: Draft, told: list[_Instance], names: list[str]) -> tuple[list[
     for one in told:
         rank, line = one.priority, one.block.last("priority")
         ranks[one.director.name] = rank
-        if line and draft.number(line.value, one.at(line)) != rank:
+        if line and draft.parse_number(line.value, one.at(line)) != rank:
             draft.note(one.at(line), f"priority {line.value}: it is from 1 to {OWNER}: keepalived takes {rank}")
-    masters = [one.at(one.block) for one in told if isinstance(one.director.source, Shown)
+    masters = [one.at(one.block) for one in told if isinstance(one.director.source, DocumentExcerpt)
                and any(state.value == "MASTER" for state in one.block.all("state"))]
     if len(told) > 2 and len(masters) > 1:
         raise FencelineError(f"{' and '.join(masters)} are each the MASTER: the page shows several clusters: put the "
@@ -257,7 +257,7 @@ def _preempt_delay(draft: Draft, told: Sequence[_Instance]) -> None:
             why = "the state MASTER" if best.is_master else "nopreempt"
             draft.note(one.at(wait), f"{said} has no effect with {why}")
         else:
-            seconds = format_duration(min(draft.seconds(wait.value, one.at(wait)), 1000.0))
+            seconds = format_duration(min(draft.parse_seconds(wait.value, one.at(wait)), 1000.0))
             if stack.setdefault("preempt_delay", seconds) != seconds:
                 draft.note(one.at(wait), f"{said}: it is {stack['preempt_delay']} for all instances")
 
@@ -266,7 +266,7 @@ def _stack(draft: Draft, director: _Director, instance: Directive, number: int) 
     """The stack's timing is one for all: the first instance's."""
     stack, source = draft.raw["stack"], director.source
     advert = instance.last("advert_int")
-    interval = draft.seconds(advert.value, source.at(advert.line)) if advert else 1.0
+    interval = draft.parse_seconds(advert.value, source.at(advert.line)) if advert else 1.0
     interface = instance.last("interface")
     own = interface.value if interface else ""
     devices = {one.words[one.words.index("dev") + 1] if "dev" in one.words[:-1] else own
@@ -280,7 +280,7 @@ def _stack(draft: Draft, director: _Director, instance: Directive, number: int) 
     identity = instance.last("virtual_router_id")
     if identity is None:
         return
-    router_id = draft.number(identity.value, source.at(identity.line))
+    router_id = draft.parse_number(identity.value, source.at(identity.line))
     if not number and 1 <= router_id <= 200:
         stack["router_id_first"] = router_id
     elif stack.get("router_id_first", 51) + number != router_id:
@@ -325,15 +325,15 @@ def _rest(draft: Draft, director: _Director) -> None:
             if not any(each.words[1] in balanced for each in told):
                 draft.note(place, f"{' '.join(one.words)}: its address is no instance's; left out")
         elif one.name == "global_defs":
-            draft.unread(source, one, _SILENT)
+            draft.note_unknown(source, one, _SILENT)
         elif one.name == "include":
             draft.note(place, f"include {one.value}: not read")
         else:
             draft.note(place, f"{' '.join(one.words)}: not expressed")
 
 
-file_kind(FileKind(
-    name="keepalived.conf", order=40, several=True,
+register_file_kind(FileKind(
+    name="keepalived.conf", order=40, allows_several=True,
     read=lambda draft, files: import_keepalived(draft, files["keepalived.conf"]),
-    words=re.compile(r"^\s*(@\^?\w+\s+)?(global_defs|bfd_instance|garp_group|"
+    pattern=re.compile(r"^\s*(@\^?\w+\s+)?(global_defs|bfd_instance|garp_group|"
                      r"(vrrp|virtual|static|track)_\w+|real_server)\b(?!\s*=|:)", re.MULTILINE)))

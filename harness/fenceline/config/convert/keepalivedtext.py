@@ -10,8 +10,8 @@ from dataclasses import replace
 from difflib import get_close_matches
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.limits import MAX_FILE_BYTES, MIB, Allowance
-from fenceline.config.convert.source import Source, included, spliced
+from fenceline.config.formats.limits import MAX_FILE_BYTES, MIB, Allowance
+from fenceline.config.formats.source import Source, find_included, splice_lines
 from fenceline.core.errors import FencelineError
 
 _CONDITION = re.compile(r"^(\s*)@(\^?)([A-Za-z][\w.-]*)\s(.*)$")
@@ -26,7 +26,7 @@ def with_included(sources: Sequence[Source]) -> list[Source]:
     """``sources``, each with those of the others that it includes in the place of the line that says so. What is
     included is no file of its own."""
     inside = {part.name for one in sources for part in _parts(one, sources)}
-    return [spliced(one, _lines(one, sources, (one.name,))) for one in sources if one.name not in inside]
+    return [splice_lines(one, _lines(one, sources, (one.name,))) for one in sources if one.name not in inside]
 
 
 def _parts(source: Source, sources: Sequence[Source]) -> list[Source]:
@@ -36,7 +36,7 @@ def _parts(source: Source, sources: Sequence[Source]) -> list[Source]:
 
 def _meant(pattern: str, by: Source, sources: Sequence[Source]) -> list[Source]:
     """What ``by`` includes; one of which only the ending is known may be another director's own file."""
-    found = included(pattern, by, sources)
+    found = find_included(pattern, by, sources)
     is_sure = "*" not in pattern or any(PurePosixPath(one.name).match("/".join(PurePosixPath(pattern).parts[-2:]))
                                         for one in found)
     return found if is_sure else [one for one in found if "vrrp_instance" not in one.text]

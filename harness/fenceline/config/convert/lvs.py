@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, get_args
 
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.names import identifier
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.names import identifier
+from fenceline.config.formats.source import Source
 from fenceline.model.service import VirtualServer
 from fenceline.model.units import format_duration
 
@@ -60,14 +60,14 @@ def import_virtual_server(draft: Draft, source: Source, block: Directive) -> dic
     if not servers:
         draft.note(place, "a virtual_server without a real_server: left out")
         return None
-    port = draft.number(block.words[2], place)
+    port = draft.parse_number(block.words[2], place)
     if not port:
         draft.note(place, "a virtual_server for every port: left out, there are those of one port only")
         return None
     part: dict[str, Any] = {"kind": "virtual-server", "port": port, "real_servers": [],
                             "algorithm": "wlc", "forwarding": "nat"}  # keepalived's own defaults
     for one in servers:
-        name = draft.helper(identifier(f"rs-{one.words[1]}", "rs"), "real-server")
+        name = draft.helper_node(identifier(f"rs-{one.words[1]}", "rs"), "real-server")
         if name not in part["real_servers"]:
             part["real_servers"].append(name)
         if len(one.words) > 2 and one.words[2] != block.words[2]:
@@ -75,7 +75,7 @@ def import_virtual_server(draft: Draft, source: Source, block: Directive) -> dic
         weight = one.last("weight")
         if weight and weight.value != "1":
             draft.note(source.at(weight.line), f"weight {weight.value}: all real servers have the same")
-        draft.unread(source, one, _READ_OF_SERVER)
+        draft.note_unknown(source, one, _READ_OF_SERVER)
     algorithm = block.last("lb_algo", "lvs_sched")
     if algorithm and algorithm.value in _ALGORITHMS:
         part["algorithm"] = algorithm.value
@@ -93,7 +93,7 @@ def import_virtual_server(draft: Draft, source: Source, block: Directive) -> dic
         if _checks(one) != _checks(servers[0]):
             draft.note(source.at(one.line), f"{' '.join(one.words)}: checked as {servers[0].words[1]} is, not as it "
                                               "says")
-    draft.unread(source, block, _READ)
+    draft.note_unknown(source, block, _READ)
     return part
 
 
@@ -121,7 +121,7 @@ def _check(draft: Draft, source: Source, server: Directive, block: Directive) ->
                       for words in (("connect_timeout",), ("retry", "nb_get_retry")))
     part["timeout"] = _at_least_a_second(draft, source, timeout) if timeout else "5s"  # its default
     if retry:
-        part["retries"] = max(draft.number(retry.value, source.at(retry.line)), 0)
+        part["retries"] = max(draft.parse_number(retry.value, source.at(retry.line)), 0)
     for one in found.body or ():
         if one.name == "url":
             for line in one.body or ():
@@ -135,7 +135,7 @@ def _check(draft: Draft, source: Source, server: Directive, block: Directive) ->
 
 
 def _at_least_a_second(draft: Draft, source: Source, one: Directive) -> str:
-    seconds = draft.seconds(one.value, source.at(one.line))
+    seconds = draft.parse_seconds(one.value, source.at(one.line))
     if seconds < 1:
         draft.note(source.at(one.line), f"{one.name} {one.value}: 1s in its place")
     return format_duration(max(seconds, 1.0))

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection
 from itertools import zip_longest
 
-from fenceline.config.convert.cibvalues import Settings
+from fenceline.config.formats.cib.values import Settings
 from fenceline.config.convert.constraints import Constraints
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.names import resource_of
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.volumes import volume_of
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.names import drbd_resource_name
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.formats.xml_tree import Element
 
 
 class Mirrored:
@@ -38,7 +38,7 @@ class Mirrored:
         """Which device is which mirror, and who is together because both are where one is promoted. Returns {clone: its
         mirror} of those that no drbd.conf has ``told`` of."""
         draft = self._draft
-        unknown = {clone: draft.mirror(config, self._place(clone)) for clone, config in self._mirrors.items()
+        unknown = {clone: draft.drbd_resource(config, self._place(clone)) for clone, config in self._mirrors.items()
                    if f"drbddisk::{config}" not in told}
         bare = dict(unknown)
         for clone, name in list(unknown.items()):
@@ -55,9 +55,9 @@ class Mirrored:
                                           "drbd.conf along)")
         for device, name in zip_longest(sorted(devices), unknown.values()):
             if device is not None:  # one more is another volume, or a resource that DRBD promotes by itself
-                draft.drbd_devices[device] = name or draft.mirror(resource_of(device), self._source.name)
+                draft.drbd_devices[device] = name or draft.drbd_resource(drbd_resource_name(device), self._source.name)
         for clone, config in self._mirrors.items():
-            name = draft.mirror(config, self._place(clone))
+            name = draft.drbd_resource(config, self._place(clone))
             told = next(one for one in draft.raw["storage"]["drbd"] if one["name"] == name)
             if told.get("dual_primary") and clone not in self._doubled:
                 told["dual_primary"] = False
@@ -82,7 +82,7 @@ class Mirrored:
         devices = {self._device(one): one for one in near}
         for device, one in devices.items() if not any(
                 self._draft.drbd_devices.get(device) == mirror for device in devices) else ():
-            if (group := volume_of(device)[0]) and group in groups:
+            if (group := parse_lvm_path(device)[0]) and group in groups:
                 self._draft.drbd_devices[device] = mirror
                 self._draft.note(self._source.at(one.line), f"{device}: on the DRBD resource {mirror} itself, without "
                                                             "the volume group in between")

@@ -1,5 +1,7 @@
-"""An NFS server as a service: a topology has its threads, its export and its address in one group, whatever of it the
-original leaves to the nodes' own start."""
+"""Convert an NFS server to a service.
+
+A topology has the server, its export and its address in one group, even if the source starts some of them at boot.
+"""
 
 from __future__ import annotations
 
@@ -8,63 +10,62 @@ from collections.abc import Callable
 from typing import Any
 
 Group = list[dict[str, Any]]
-#: Takes a place and what is said about it.
+#: Records a note, given its location and text.
 Note = Callable[[str, str], None]
 
 
-def export(note: Note, directory: str, fsid: str, options: str, place: str, group: Group) -> dict[str, Any] | None:
-    """The export of the group's file system; None, with a note, where there is none that it could be of."""
-    disks = [part for part in group if part["kind"] == "filesystem"]
-    disk = next((one for one in disks if f"{directory}/".startswith(f"{one['mountpoint']}/")), next(iter(disks), None))
-    if any(part["kind"] == "export" for part in group):
-        note(place, f"{directory}: a service has one export, and has it already; left out")
+def convert_export(note: Note, directory: str, fsid: str, options: str, location: str, group: Group) -> dict[str, Any] | None:
+    """Return an NFS export of the group's file system, or None (with a note) if there is none to export."""
+    disks = [resource for resource in group if resource["kind"] == "filesystem"]
+    disk = next((candidate for candidate in disks if f"{directory}/".startswith(f"{candidate['mountpoint']}/")), next(iter(disks), None))
+    if any(resource["kind"] == "export" for resource in group):
+        note(location, f"{directory}: a service can have only one export; left out")
         return None
     if disk is None or "export" in disk:
-        note(place, f"{directory}: not expressed: an export needs a file system on a disk that starts before it")
+        note(location, f"{directory}: not expressed: an export needs a file system on a disk that starts before it")
         return None
     if disk is not disks[0]:
-        note(place, f"{disk['mountpoint']} is mounted before {disks[0]['mountpoint']} here: the first file system is "
-                    "that which is exported")
+        note(location, f"{disk['mountpoint']} is mounted before {disks[0]['mountpoint']} in the topology, which exports the first file system")
         group.insert(group.index(disks[0]), group.pop(group.index(disk)))
     if directory.rstrip("/") != disk["mountpoint"]:
-        note(place, f"{directory}: the whole of {disk['mountpoint']} is exported")
-    words = [word for word in re.split(r"[,\s]+", options) if word]
-    for word in words:
-        if word not in ("rw", "sync", "async", "no_root_squash"):
-            note(place, f"export option {word}: not expressed")
+        note(location, f"{directory}: the whole of {disk['mountpoint']} is exported")
+    option_list = [option for option in re.split(r"[,\s]+", options) if option]
+    for option in option_list:
+        if option not in ("rw", "sync", "async", "no_root_squash"):
+            note(location, f"export option {option}: not expressed")
     number = int(fsid) if re.fullmatch(r"[1-9]\d{0,8}", fsid) else 1
     if fsid not in ("", str(number)):
-        note(place, f"fsid {fsid}: {number} in its place")
-    return {"kind": "export", "fsid": number, **({"sync": False} if "async" in words else {})}
+        note(location, f"fsid {fsid}: replaced by {number}")
+    return {"kind": "export", "fsid": number, **({"sync": False} if "async" in option_list else {})}
 
 
-def completed(note: Note, config: str, place: str, group: Group, stack: str) -> Group:
-    """``group`` with all that an NFS server is, or without it where it has no address, or no disk, or the ``stack`` has
-    none."""
-    kinds = [part.get("name", part["kind"]) for part in group]
+def complete_nfs_group(note: Note, source_name: str, location: str, group: Group, stack: str) -> Group:
+    """Return ``group`` with the missing resources of its NFS server added.
+
+    The NFS resources are removed instead if the group has no address or disk, or if the stack is not Pacemaker.
+    """
+    kinds = [resource.get("name", resource["kind"]) for resource in group]
     if not {"nfs-server", "export"} & set(kinds):
         return group
-    disk = next((part for part in group if part["kind"] == "filesystem" and "export" not in part), None)
+    disk = next((resource for resource in group if resource["kind"] == "filesystem" and "export" not in resource), None)
     if stack != "pacemaker":
-        note(place, f"{config}: an NFS server is a service of Pacemaker here; left out")
-        return _without(group)
+        note(location, f"{source_name}: a topology supports an NFS server only with Pacemaker; left out")
+        return _without_nfs(group)
     if disk is None or "vip" not in kinds:
-        missing = [what for kind, what in (("nfs-server", "nfsserver"), ("export", "exportfs"), ("vip", "address"))
+        missing = [label for kind, label in (("nfs-server", "nfsserver"), ("export", "exportfs"), ("vip", "address"))
                    if kind not in kinds]
         if missing:
-            note(place, f"{config}: an NFS server is a nfsserver, an exportfs and an address in one service: "
-                        f"there is no {' and no '.join(missing)}; what there is of it is left out")
-            return _without(group)
+            note(location, f"{source_name}: an NFS server needs an nfsserver, an exportfs and an address in one service: there is no {' and no '.join(missing)}; the rest is left out")
+            return _without_nfs(group)
     elif "export" not in kinds:
-        note(place, f"{config}: there is no exportfs: /etc/exports is not read, the whole of "
+        note(location, f"{source_name}: there is no exportfs: /etc/exports is not read, the whole of "
                     f"{disk['mountpoint']} is exported")
         group.insert(kinds.index("nfs-server") + 1, {"kind": "export", "fsid": 1})
     elif "nfs-server" not in kinds:
-        note(place, f"{config}: the NFS server runs on every node there: here it starts with its export, and is "
-                    "looked after as Fenceline does it")
+        note(location, f"{source_name}: the NFS server runs on every node in the source: in the topology it starts with its export, and has Fenceline's default monitoring")
         group.insert(kinds.index("export"), {"kind": "daemon", "name": "nfs-server"})
     return group
 
 
-def _without(group: Group) -> Group:
-    return [part for part in group if part.get("name", part["kind"]) not in ("nfs-server", "export")]
+def _without_nfs(group: Group) -> Group:
+    return [resource for resource in group if resource.get("name", resource["kind"]) not in ("nfs-server", "export")]

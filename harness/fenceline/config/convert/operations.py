@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from fenceline.config.convert.cibvalues import FALSE, duration, says_nothing, settings, shown
+from fenceline.config.formats.cib.values import FALSE, convert_duration, is_default, read_settings, format_pair
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
 
 #: What Pacemaker does anyway, of a resource and of an operation: to say so says nothing.
@@ -25,10 +25,10 @@ def import_operations(draft: Draft, source: Source, primitive: Element, part: di
     for op in (op for block in primitive.all("operations") for op in block.all("op")):
         place = source.at(op.line)
         timeouts = timeouts or bool(op.get("timeout"))
-        depth = settings(draft, source, op, "instance_attributes").get("OCF_CHECK_LEVEL", ("", ""))[0]
+        depth = read_settings(draft, source, op, "instance_attributes").get("OCF_CHECK_LEVEL", ("", ""))[0]
         depth = depth or op.get("OCF_CHECK_LEVEL")
         if op.get("name") == "monitor" and op.get("role").lower() in ("", "started"):
-            interval = duration(draft, op.get("interval", "0"), place)
+            interval = convert_duration(draft, op.get("interval", "0"), place)
             if op.get("enabled").lower() in FALSE:
                 interval = "0s"
                 draft.note(place, f"{primitive.get('id')}: its monitor is off (enabled={op.get('enabled')}): its death "
@@ -60,10 +60,10 @@ def import_operations(draft: Draft, source: Source, primitive: Element, part: di
 def say_operation(draft: Draft, source: Source, op: Element) -> None:
     """Says what of an operation is nowhere in a topology."""
     for word in sorted(set(op.attributes) - {"id", "name", "interval", "timeout", "role", "OCF_CHECK_LEVEL"}):
-        if not op.get(word) or says_nothing(USUAL, word, op.get(word)):
+        if not op.get(word) or is_default(USUAL, word, op.get(word)):
             continue
         draft.note(source.at(op.line), f"{op.get('name')} {word}={op.get(word)}: not expressed")
-    told = {**settings(draft, source, op, "instance_attributes"), **settings(draft, source, op, "meta_attributes")}
+    told = {**read_settings(draft, source, op, "instance_attributes"), **read_settings(draft, source, op, "meta_attributes")}
     for name, (value, place) in told.items():
         if name != "OCF_CHECK_LEVEL":
-            draft.note(place, f"{op.get('name')} {shown(name, value)}: not expressed")
+            draft.note(place, f"{op.get('name')} {format_pair(name, value)}: not expressed")

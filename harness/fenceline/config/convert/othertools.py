@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from textwrap import shorten
 
-from fenceline.config.convert.cibbuild import logical_lines
+from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 
 
 def _options(letters: str, words: str) -> str:

@@ -10,23 +10,23 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from fenceline.config.convert import pcscluster, pcsconstraints, pcsremoval, pcsresources
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
-from fenceline.config.convert.cibbuild import (
+from fenceline.config.formats.cib.builder import (
     Word,
-    add,
+    add_element,
     line_of,
 )
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.kinds import FileKind, Files, file_kind
+from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.convert.othertools import say_other_tools
-from fenceline.config.convert.partly import has_others, named
+from fenceline.config.convert.inputs.unknown_values import is_optional_pair, name_unknown_variables
 from fenceline.config.convert.pcswork import Work
-from fenceline.config.convert.sessions import NUMBERED
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 from fenceline.config.convert.shell import read_shell, without_unknown
 from fenceline.config.convert.shellvalues import Status, is_known
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 from fenceline.core.masking import is_secret
 
 #: Options that take the next word.
@@ -109,7 +109,7 @@ def read_pcs(draft: Draft, source: Source, with_times: bool = True,
     reader = _Reader(draft, source, with_times)
     nodes = reader.work.built.section("nodes")
     for name in members:
-        add(nodes, "node", 1, uname=name)
+        add_element(nodes, "node", 1, uname=name)
     read_shell(source, reader)
     if not any(one.children for one in nodes.children) and reader.work.setup is None:
         nodes.children.clear()  # nothing is said of them: the other file has more
@@ -150,7 +150,7 @@ class _Reader:
         for word in strange:
             self._draft.note(self._source.at(line), without_unknown(
                 f"pcs {' '.join(words[:3])}: {word}: a variable that is not known: not read"))
-            if is_whole or not has_others(word):
+            if is_whole or not is_optional_pair(word):
                 return Status.GUESS
             words = [one for one in words if one is not word]
         if not words:
@@ -175,8 +175,8 @@ class _Reader:
             several = name != "addr" and re.search(r"(s|list|all)\b", without_unknown(word), re.IGNORECASE)
             if is_name and not is_known(word) and not several:
                 self._draft.note(self._source.at(self.work.line), without_unknown(
-                    f"pcs {' '.join(words[:2])}: {word}: a variable that is not known: called {named(word)} here"))
-                word = Word(named(word), line_of(word, self.work.line))
+                    f"pcs {' '.join(words[:2])}: {word}: a variable that is not known: called {name_unknown_variables(word)} here"))
+                word = Word(name_unknown_variables(word), line_of(word, self.work.line))
             found.append(word)
         return found
 
@@ -248,9 +248,9 @@ def _read(draft: Draft, files: Files) -> None:
     import_cib(draft, source, root, corosync)
 
 
-file_kind(FileKind(
-    name="pcs", order=80, says="a script of pcs commands", precedence=2, read=_read, beside=BESIDE, joins=True,
-    words=re.compile(rf"^\s*({NUMBERED}|"
+register_file_kind(FileKind(
+    name="pcs", order=80, label="a script of pcs commands", precedence=2, read=_read, companions=BESIDE, concatenates=True,
+    pattern=re.compile(rf"^\s*({HISTORY_PREFIX}|"
                      r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
                      r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
                      r"((cluster|resource|stonith|property|constraint|quorum|node)\b|[\"']?\$[@*{])", re.MULTILINE)))

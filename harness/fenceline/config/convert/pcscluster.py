@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.cibbuild import add, pairs, set_pairs
-from fenceline.config.convert.cibvalues import attribute_told
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.builder import add_element, split_pairs, set_pairs
+from fenceline.config.formats.cib.values import node_attribute_note
 from fenceline.config.convert.pcswork import Work
 
 _TRANSPORTS = ("knet", "udp", "udpu")
@@ -142,7 +142,7 @@ def _nodes(work: Work, names: list[list[str]], old: bool) -> None:
         addresses = told if old or len(told) == 1 else told[1:]
         body += [Directive((f"ring{ring}_addr", address), work.line) for ring, address in enumerate(addresses)]
         nodelist.body.append(Directive(("node",), work.line, body))
-        add(nodes, "node", work.line, id=str(index), uname=told[0])
+        add_element(nodes, "node", work.line, id=str(index), uname=told[0])
 
 
 def _count(work: Work) -> None:
@@ -174,7 +174,7 @@ def change_nodes(work: Work, words: list[str]) -> None:
 
 def set_quorum(work: Work, words: list[str]) -> None:
     """``NAME=VALUE...``."""
-    for name, value in pairs(word for word in words if "=" in word):
+    for name, value in split_pairs(word for word in words if "=" in word):
         work.say(work.section("quorum"), name, value)
 
 
@@ -192,12 +192,12 @@ def add_quorum_device(work: Work, words: list[str]) -> None:
     heuristics = words.index("heuristics") if "heuristics" in words else len(words)
     model = words[at + 1]
     body = [Directive(("model", model), work.line)]
-    body += [Directive(pair, work.line) for pair in pairs(words[1:at])]
+    body += [Directive(pair, work.line) for pair in split_pairs(words[1:at])]
     body.append(Directive((model,), work.line,
-                          [Directive(pair, work.line) for pair in pairs(words[at + 2:heuristics])]))
+                          [Directive(pair, work.line) for pair in split_pairs(words[at + 2:heuristics])]))
     if words[heuristics + 1:]:
         body.append(Directive(("heuristics",), work.line,
-                              [Directive(pair, work.line) for pair in pairs(words[heuristics + 1:])]))
+                              [Directive(pair, work.line) for pair in split_pairs(words[heuristics + 1:])]))
     quorum = work.section("quorum")
     quorum.body = [one for one in quorum.body if one.name not in ("device", "two_node")]
     quorum.body.append(Directive(("device",), work.line, body))
@@ -212,12 +212,12 @@ def set_node(work: Work, words: list[str]) -> None:
     if not words:
         work.note("which nodes is not said")
         return
-    told = pairs(words[1:]) if work.verb == "attribute" else [(work.verb, "on")]
+    told = split_pairs(words[1:]) if work.verb == "attribute" else [(work.verb, "on")]
     for name in words[:1] if work.verb == "attribute" else words:
         node = next((one for one in nodes.all("node") if one.get("uname") == name), None)
         if node is None and work.setup is None:  # another file lists them
             for word, value in told:
-                if said := attribute_told(name, word, value):
+                if said := node_attribute_note(name, word, value):
                     work.tell(said)
         elif node is None:
             work.note(f"{name} is no node that was set up before")
@@ -228,4 +228,4 @@ def set_node(work: Work, words: list[str]) -> None:
 def set_property(work: Work, words: list[str]) -> None:
     """``NAME=VALUE...``."""
     set_pairs(work.built.section("crm_config"), "cluster_property_set",
-              pairs(word for word in words if "=" in word and not word.startswith("--")), work.line)
+              split_pairs(word for word in words if "=" in word and not word.startswith("--")), work.line)

@@ -6,22 +6,22 @@ import re
 import shlex
 from collections.abc import Iterator
 
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
-from fenceline.config.convert.cibbuild import (
+from fenceline.config.formats.cib.builder import (
     CibBuilder,
     Word,
-    add,
+    add_element,
     add_agent,
     add_expression,
     add_operation,
     add_pairs,
-    pairs,
+    split_pairs,
 )
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.kinds import FileKind, Files, file_kind
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 _OUTER = re.compile(r"(Group|Clone|Master|Bundle): (\S+)$")
 _PRIMITIVE = re.compile(r"Resource: (\S+) \(class=(\w+)(?: provider=(\S+))? type=(\S+?)\)$")
@@ -93,11 +93,11 @@ class _Config:
         if section == "Tags":
             return self.tag(line, indent, text)
         if section == "Alerts" and (told := _ALERT.match(text)):
-            add(self.built.section("alerts"), "alert", line, id=told[1], path=told[2])
+            add_element(self.built.section("alerts"), "alert", line, id=told[1], path=told[2])
             return True
         nodes = self.built.section("nodes")
         for name in text.split() if section == "Pacemaker Nodes" else ():
-            add(nodes, "node", line, id=str(len(nodes.children) + 1), uname=name)
+            add_element(nodes, "node", line, id=str(len(nodes.children) + 1), uname=name)
         return section in _SILENT
 
     def resource(self, line: int, indent: int, text: str) -> bool:
@@ -106,7 +106,7 @@ class _Config:
             self._above = [one for one in self._above if one[0] < indent]
             parent = self._above[-1][1] if self._above else self.built.section("resources")
             if outer:
-                made = add(parent, outer[1].lower(), line, id=outer[2])
+                made = add_element(parent, outer[1].lower(), line, id=outer[2])
             else:
                 agent = ":".join(part for part in (inner[2], inner[3], inner[4]) if part)
                 made = add_agent(parent, "primitive", inner[1], agent, line)
@@ -126,12 +126,12 @@ class _Config:
             told = [op for block in owner.all("operations") for op in block.children]
             if "=" in words[0]:  # below `monitor: ID`
                 for op in told[-1:]:
-                    op.attributes.update(pairs(words))
+                    op.attributes.update(split_pairs(words))
             else:
                 told = [word for word in words[1:] if "=" in word]
                 add_operation(owner, [Word(words[0].rstrip(":"), line), *told], line)
         elif self._part in _PLACES:
-            add_pairs(owner, _PLACES[self._part], pairs(word for word in words if "=" in word), line)
+            add_pairs(owner, _PLACES[self._part], split_pairs(word for word in words if "=" in word), line)
         return bool(self._part)
 
     def location(self, line: int, indent: int, text: str) -> bool:
@@ -148,15 +148,15 @@ class _Config:
             self._rules = [one for one in self._rules if one[0] < indent]
             parent = self._rules[-1][1] if self._rules else self.built.constraint(
                 "rsc_location", f"location-{self._about}", line, rsc=self._about)
-            rule = add(parent, "rule", line)
-            rule.attributes.update(pairs(word for word in _words(rest) if "=" in word))
+            rule = add_element(parent, "rule", line)
+            rule.attributes.update(split_pairs(word for word in _words(rest) if "=" in word))
             self._rules.append((indent, rule))
             return True
         if head == "Expression" and self._rules:
             add_expression(self._rules[-1][1], _words(rest), line)
             return True
         if self._last is not None and (told := _words(text)) and all("=" in word for word in told):
-            self._last.attributes.update(pairs(told))
+            self._last.attributes.update(split_pairs(told))
             return True
         match = next(filter(None, (one.match(text) for one in _LOCATIONS)), None)
         if match is None:
@@ -174,14 +174,14 @@ class _Config:
         """An order, a colocation or a ticket; later versions have its options in the next line."""
         words = _words(_WITH_ID.sub("", text))
         if self._last is not None and words and all("=" in word for word in words):
-            self._last.attributes.update(pairs(words))
+            self._last.attributes.update(split_pairs(words))
         elif text.startswith("Set Constraint:"):
             self._bond = self._last = self.built.constraint(tag, text.partition(":")[2].strip(), line)
         elif text.startswith("Resource Set:") and self._bond is not None:
-            self._last = add(self._bond, "resource_set", line)
+            self._last = add_element(self._bond, "resource_set", line)
         elif text.startswith("Resources:") and self._last is not None:
             for name in re.findall(r"'([^']+)'", text):
-                add(self._last, "resource_ref", line, id=name)
+                add_element(self._last, "resource_ref", line, id=name)
         elif words[:1] == ["set"]:
             self._sets(line, text, words, tag)
         elif text != "Resource Sets:":
@@ -193,11 +193,11 @@ class _Config:
         made = block = self.built.constraint(tag, (_IN_BRACKETS.findall(text) or [("", "")])[-1][1], line)
         for word in words:
             if word in ("set", "setoptions"):
-                block = add(made, "resource_set", line) if word == "set" else made
+                block = add_element(made, "resource_set", line) if word == "set" else made
             elif "=" in word:
-                block.attributes.update(pairs([word]))
+                block.attributes.update(split_pairs([word]))
             else:
-                add(block, "resource_ref", line, id=word)
+                add_element(block, "resource_ref", line, id=word)
 
     def _pair(self, line: int, text: str, words: list[str], tag: str) -> bool:
         """A constraint of one resource and another, or of one and a ticket."""
@@ -208,7 +208,7 @@ class _Config:
             told = dict(zip(names, match.groups(), strict=True))
         elif tag == "rsc_ticket" and any(word.startswith("ticket=") for word in words):
             *role, rsc = (word for word in words if "=" not in word)
-            told = {"rsc-role": "".join(role), "rsc": rsc, **dict(pairs(word for word in words if "=" in word))}
+            told = {"rsc-role": "".join(role), "rsc": rsc, **dict(split_pairs(word for word in words if "=" in word))}
         else:
             return False
         self._last = self._constraint(tag, line, text, "", **{
@@ -239,9 +239,9 @@ class _Config:
             return False
         self._above = [one for one in self._above if one[0] < indent]
         if self._above:
-            add(self._above[-1][1], "obj_ref", line, id=text)
+            add_element(self._above[-1][1], "obj_ref", line, id=text)
         else:
-            self._above.append((indent, add(self.built.section("tags"), "tag", line, id=text)))
+            self._above.append((indent, add_element(self.built.section("tags"), "tag", line, id=text)))
         return True
 
     def node(self, line: int, text: str) -> bool:
@@ -249,7 +249,7 @@ class _Config:
         name, _, told = text.partition(":")
         node = next((one for one in self.built.section("nodes").all("node") if one.get("uname") == name), None)
         if node is not None:
-            add_pairs(node, "instance_attributes", pairs(Word(word, line) for word in _words(told)), line)
+            add_pairs(node, "instance_attributes", split_pairs(Word(word, line) for word in _words(told)), line)
         return node is not None
 
     def _constraint(self, tag: str, line: int, text: str, name: str, **attributes: str) -> Element:
@@ -269,7 +269,7 @@ class _Config:
             return True
         told = re.match(r"Level (\d+)(?: -|:) (.+)$", text)
         if told:
-            add(self.built.section("fencing-topology"), "fencing-level", line, index=told[1], target=self._about,
+            add_element(self.built.section("fencing-topology"), "fencing-level", line, index=told[1], target=self._about,
                 devices=",".join(re.split(r"[,\s]+", told[2])))
         return told is not None
 
@@ -331,6 +331,6 @@ def _read(draft: Draft, files: Files) -> None:
     import_cib(draft, source, root, corosync)
 
 
-file_kind(FileKind(
-    name="pcs config", order=85, says="what pcs config prints", precedence=3, read=_read, beside=BESIDE,
-    words=re.compile(r"^Pacemaker Nodes:\s*$", re.MULTILINE)))
+register_file_kind(FileKind(
+    name="pcs config", order=85, label="what pcs config prints", precedence=3, read=_read, companions=BESIDE,
+    pattern=re.compile(r"^Pacemaker Nodes:\s*$", re.MULTILINE)))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from fenceline.config.convert import pcsremoval
-from fenceline.config.convert.cibbuild import add, add_rule, pairs
+from fenceline.config.formats.cib.builder import add_element, add_rule, split_pairs
 from fenceline.config.convert.pcswork import Work
 
 _ROLES = ("master", "slave", "started", "stopped", "promoted", "unpromoted")
@@ -20,7 +20,7 @@ def locate(work: Work, words: list[str]) -> None:
         work.need(words, 5, "an id, a resource, a node and a score")
         made = work.built.constraint("rsc_location", words[1], work.line, node=words[3],
                                      score=words[4].removeprefix("score="), **_about(words[2]))
-        made.attributes.update(pairs(word for word in words[5:] if "=" in word and not word.startswith("--")))
+        made.attributes.update(split_pairs(word for word in words[5:] if "=" in word and not word.startswith("--")))
         return
     if words and words[0] in _REMOVES:
         pcsremoval.unconstrain(work, words[1:])
@@ -39,7 +39,7 @@ def locate(work: Work, words: list[str]) -> None:
             work.built.constraint("rsc_location", f"location-{resource}-{node}", work.line, node=node, score=points,
                                   **about)
     elif how == "rule":
-        settings = dict(pairs(word for word in rest if word.split("=")[0] in ("score", "role", "id",
+        settings = dict(split_pairs(word for word in rest if word.split("=")[0] in ("score", "role", "id",
                                                                               "resource-discovery",
                                                                               "constraint-id")))
         made = work.built.constraint("rsc_location", f"location-{resource}", work.line, **about)
@@ -67,7 +67,7 @@ def order(work: Work, words: list[str]) -> None:
     if "then" not in words:
         work.note("it needs two resources and then between them")
         return
-    settings = dict(pairs(word for word in words if "=" in word and not word.startswith("--")))
+    settings = dict(split_pairs(word for word in words if "=" in word and not word.startswith("--")))
     # pcs 0.9 overlooked what is no setting behind the resources
     plain = [word for word in words if "=" not in word and not word.startswith("--")
              and word not in ("setoptions", "option", "options")]
@@ -101,7 +101,7 @@ def colocate(work: Work, words: list[str]) -> None:
     if plain[:1] != ["add"] or "with" not in plain:
         work.note("")
         return
-    settings = dict(pairs(word for word in words if "=" in word and not word.startswith("--")))
+    settings = dict(split_pairs(word for word in words if "=" in word and not word.startswith("--")))
     cut = plain.index("with")
     told: dict[str, str] = {}
     left = plain[cut + 1:]
@@ -125,7 +125,7 @@ def bind_to_ticket(work: Work, words: list[str]) -> None:
     if plain[:1] != ["add"] or len(plain) not in (3, 4):
         work.note("")
         return
-    settings = dict(pairs(word for word in words if "=" in word))
+    settings = dict(split_pairs(word for word in words if "=" in word))
     made = work.built.constraint("rsc_ticket", settings.pop("id", ""), work.line, ticket=plain[1], rsc=plain[-1],
                                  rsc_role=plain[2].capitalize() if len(plain) == 4 else "")
     made.attributes.update(settings)
@@ -136,7 +136,7 @@ def _sets(work: Work, tag: str, words: list[str]) -> None:
     into: dict[str, str] = made.attributes
     for word in words:
         if word == "set":
-            block = add(made, "resource_set", work.line)
+            block = add_element(made, "resource_set", work.line)
             into = block.attributes
         elif word == "setoptions":
             into = made.attributes
@@ -144,7 +144,7 @@ def _sets(work: Work, tag: str, words: list[str]) -> None:
             name, _, value = word.partition("=")
             into[name] = value.capitalize() if name == "role" else value
         elif not word.startswith("--"):
-            add(made.children[-1], "resource_ref", work.line, id=word)
+            add_element(made.children[-1], "resource_ref", work.line, id=word)
     if tag == "rsc_colocation":
         made.attributes.setdefault("score", _INFINITY)
 

@@ -4,30 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from fenceline.config.convert.cibbuild import without_pairs
+from fenceline.config.formats.cib.builder import remove_pairs
 from fenceline.config.convert.pcswork import Work
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 
 _ENDS = ("rsc", "with-rsc", "first", "then")
 
 
 def unset_property(work: Work, words: list[str]) -> None:
     """``NAME...``: the default counts again."""
-    without_pairs(work.built.section("crm_config"), "cluster_property_set", _plain(words))
+    remove_pairs(work.built.section("crm_config"), "cluster_property_set", _plain(words))
 
 
 def undo_state(work: Work, words: list[str]) -> None:
     """``enable`` or ``manage`` of resources."""
     for word in _plain(words):
         if found := work.found(word):
-            without_pairs(found, "meta_attributes", ["target-role" if work.verb == "enable" else "is-managed"])
+            remove_pairs(found, "meta_attributes", ["target-role" if work.verb == "enable" else "is-managed"])
 
 
 def undo_node(work: Work, words: list[str]) -> None:
     """``unstandby`` or ``unmaintenance`` of nodes."""
     nodes = list(work.built.section("nodes").all("node"))
     for node in nodes if "--all" in words else [one for one in nodes if one.get("uname") in words]:
-        without_pairs(node, "instance_attributes", [work.verb.removeprefix("un")])
+        remove_pairs(node, "instance_attributes", [work.verb.removeprefix("un")])
 
 
 def clear(work: Work, words: list[str]) -> None:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from fenceline.config.convert import pcsremoval
-from fenceline.config.convert.advised import advised, looked_after
-from fenceline.config.convert.cibbuild import add, add_agent, add_operation, add_pairs, pairs, set_pairs
+from fenceline.config.formats.cib.agent_defaults import advised_timeout_s, advised_monitor_intervals
+from fenceline.config.formats.cib.builder import add_element, add_agent, add_operation, add_pairs, split_pairs, set_pairs
 from fenceline.config.convert.pcswork import Work
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 
 
 def create(work: Work, words: list[str]) -> None:
@@ -61,7 +61,7 @@ def _part(work: Work, made: Element, keyword: str, part: list[str]) -> None:
     if keyword == "op":
         _operations(work, made, part)
     elif keyword in ("params", "meta"):
-        set_pairs(made, "meta_attributes" if keyword == "meta" else "instance_attributes", pairs(part),
+        set_pairs(made, "meta_attributes" if keyword == "meta" else "instance_attributes", split_pairs(part),
                   work.line)
     elif keyword == "bundle":
         work.note("a bundle")
@@ -84,16 +84,16 @@ def _usual_operations(work: Work, made: Element, only_monitor: bool) -> None:
     kind, type_ = made.get("class"), made.get("type")
     agent = ":".join(part for part in (kind, made.get("provider"), type_) if part)
     there = {op.get("name") for block in made.all("operations") for op in block.all("op")}
-    roles = looked_after(kind, type_)
+    roles = advised_monitor_intervals(kind, type_)
     plain = () if only_monitor or kind == "stonith" else ("start", "stop", "promote", "demote") if (
         "Promoted" in roles) else ("start", "stop")
     wanted = [(name, "", 0.0) for name in plain]
     wanted += [("monitor", role, interval) for role, interval in roles.items()]
     for name, role, interval in wanted:
         if name not in there:
-            time = f"{advised(agent, name) or 20:g}s" if work.with_times else ""
-            block = next(made.all("operations"), None) or add(made, "operations", made.line)
-            add(block, "op", made.line, name=name, interval=f"{interval:g}s", timeout=time, role=role)
+            time = f"{advised_timeout_s(agent, name) or 20:g}s" if work.with_times else ""
+            block = next(made.all("operations"), None) or add_element(made, "operations", made.line)
+            add_element(block, "op", made.line, name=name, interval=f"{interval:g}s", timeout=time, role=role)
 
 
 def create_device(work: Work, words: list[str]) -> None:
@@ -115,35 +115,35 @@ def add_level(work: Work, words: list[str]) -> None:
     name, _, value = target.partition("=")
     whom = {"regexp": {"target-pattern": target}, "attrib": {"target-attribute": name, "target-value": value}}.get(
         kind, {"target": target if sign else kind})
-    add(work.built.section("fencing-topology"), "fencing-level", work.line, index=words[1], **whom,
+    add_element(work.built.section("fencing-topology"), "fencing-level", work.line, index=words[1], **whom,
         devices=",".join(words[3:]))
 
 
 def create_alert(work: Work, words: list[str]) -> None:
     """``path=... [id=...] [options NAME=VALUE...] [meta NAME=VALUE...]``."""
-    told = dict(pairs(word for word in words if word.split("=")[0] in ("path", "id", "description")))
+    told = dict(split_pairs(word for word in words if word.split("=")[0] in ("path", "id", "description")))
     if "path" not in told:
         work.note("it has no path")
         return
     alerts = work.built.section("alerts")
-    made = add(alerts, "alert", work.line, id=told.get("id", f"alert-{len(alerts.children) + 1}"),
+    made = add_element(alerts, "alert", work.line, id=told.get("id", f"alert-{len(alerts.children) + 1}"),
                path=told["path"])
     part = ""
     for word in words:
         if word in ("options", "meta"):
             part = {"options": "instance_attributes", "meta": "meta_attributes"}[word]
         elif part and "=" in word:
-            add_pairs(made, part, pairs([word]), work.line)
+            add_pairs(made, part, split_pairs([word]), work.line)
 
 
 def add_recipient(work: Work, words: list[str]) -> None:
     """``add ALERT value=...``."""
-    told = dict(pairs(word for word in words if "=" in word))
+    told = dict(split_pairs(word for word in words if "=" in word))
     alert = next((one for one in work.built.section("alerts").all("alert") if one.get("id") in words[1:2]), None)
     if words[:1] != ["add"] or alert is None or "value" not in told:
         work.note("")
         return
-    add(alert, "recipient", work.line, id=told.get("id", f"{alert.get('id')}-to-{len(alert.children) + 1}"),
+    add_element(alert, "recipient", work.line, id=told.get("id", f"{alert.get('id')}-to-{len(alert.children) + 1}"),
         value=told["value"])
 
 
@@ -190,13 +190,13 @@ def clone(work: Work, words: list[str]) -> None:
     if made is None:
         work.not_created(resource)
         return
-    add_pairs(made, "meta_attributes", pairs(word for word in words if "=" in word), work.line)
+    add_pairs(made, "meta_attributes", split_pairs(word for word in words if "=" in word), work.line)
 
 
 def set_meta(work: Work, words: list[str]) -> None:
     """``RESOURCE NAME=VALUE...``."""
     if words and (found := work.found(words[0])):
-        set_pairs(found, "meta_attributes", pairs(word for word in words[1:] if "=" in word), work.line)
+        set_pairs(found, "meta_attributes", split_pairs(word for word in words[1:] if "=" in word), work.line)
 
 
 def update(work: Work, words: list[str]) -> None:
@@ -218,11 +218,11 @@ def set_operations(work: Work, words: list[str]) -> None:
     """``defaults NAME=VALUE...`` or ``add RESOURCE OPERATION...``."""
     if words[:1] == ["defaults"]:
         add_pairs(work.built.section("op_defaults"), "meta_attributes",
-                  pairs(word for word in words if "=" in word), work.line)
+                  split_pairs(word for word in words if "=" in word), work.line)
     elif words[:1] == ["add"] and len(words) > 2 and (found := work.found(words[1])):
         _operations(work, found, words[2:])
     elif words[:1] in (["remove"], ["delete"]) and len(words) > 2 and (found := work.found(words[1])):
-        _without(work, found, {words[2]}, dict(pairs(words[3:])))
+        _without(work, found, {words[2]}, dict(split_pairs(words[3:])))
     else:
         work.note("")
 
@@ -241,7 +241,7 @@ def set_defaults(work: Work, words: list[str]) -> None:
         return
     words = words[words.index("meta"):] if "meta" in words else words
     set_pairs(work.built.section("rsc_defaults"), "meta_attributes",
-              pairs(word for word in words if "=" in word), work.line)
+              split_pairs(word for word in words if "=" in word), work.line)
 
 
 def set_state(work: Work, words: list[str]) -> None:

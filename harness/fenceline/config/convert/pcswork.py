@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.cibbuild import CibBuilder
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.builder import CibBuilder
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Joined, Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import JoinedSource, Source
+from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
 
 
@@ -33,7 +33,7 @@ class Work:
 
     def not_created(self, who: str) -> None:
         """Likewise, as no command before has made the resource ``who``."""
-        order = " (files are read in the order in which they are given)" if isinstance(self._source, Joined) else ""
+        order = " (files are read in the order in which they are given)" if isinstance(self._source, JoinedSource) else ""
         self.note(f"{who} is no resource that was created before{order}")
 
     def bad(self, what: str) -> FencelineError:

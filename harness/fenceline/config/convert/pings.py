@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from fenceline.config.convert.cibvalues import duration, settings
+from fenceline.config.formats.cib.values import convert_duration, read_settings
 from fenceline.config.convert.constraints import Constraints
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.units import format_duration, parse_duration
 
@@ -23,7 +23,7 @@ def pings(clone: Element) -> Element | None:
 
 def attribute_of(draft: Draft, source: Source, ping: Element) -> str:
     """The node attribute in which it says how much is reached."""
-    return settings(draft, source, ping, "instance_attributes").get("name", ("pingd", ""))[0]
+    return read_settings(draft, source, ping, "instance_attributes").get("name", ("pingd", ""))[0]
 
 
 def import_ping(draft: Draft, source: Source, clone: Element, constraints: Constraints,
@@ -46,17 +46,17 @@ def import_ping(draft: Draft, source: Source, clone: Element, constraints: Const
 
 def _ping(draft: Draft, source: Source, ping: Element) -> dict[str, Any]:
     """Who is pinged, and how often."""
-    told = settings(draft, source, ping, "instance_attributes")
+    told = read_settings(draft, source, ping, "instance_attributes")
     hosts, place = told.get("host_list", ("its hosts", source.at(ping.line)))
     draft.note(place, f"{ping.get('id')}: {hosts}: in their place Fenceline's own address among the clients is pinged")
     made: dict[str, Any] = {"hosts": [CLIENT_NAME]}
     for word in ("multiplier", "attempts"):
         if word in told:
-            made[word] = max(1, draft.number(*told[word]))
+            made[word] = max(1, draft.parse_number(*told[word]))
     for word, least in (("dampen", 0.0), ("timeout", 1.0)):
         if word in told:
-            made[word] = format_duration(max(least, parse_duration(duration(draft, *told[word]))))
+            made[word] = format_duration(max(least, parse_duration(convert_duration(draft, *told[word]))))
     for op in (op for block in ping.all("operations") for op in block.all("op") if op.get("name") == "monitor"):
-        interval = duration(draft, op.get("interval", "0"), source.at(op.line))
+        interval = convert_duration(draft, op.get("interval", "0"), source.at(op.line))
         made["monitor"] = format_duration(max(1.0, parse_duration(interval)))
     return made

@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.model.units import format_duration
 
 #: What looks after a process without a script.
@@ -68,7 +68,7 @@ def _checked_proxy(draft: Draft, source: Source, script: Directive, tracked: Dir
     """The HAProxy that ``script`` looks after."""
     interval = script.last("interval")
     if interval:
-        seconds = max(draft.seconds(interval.value, source.at(interval.line)), 1.0)
+        seconds = max(draft.parse_seconds(interval.value, source.at(interval.line)), 1.0)
         draft.raw["stack"]["check_interval"] = format_duration(seconds)
     weight = script.last("weight")
     own = tracked.words[tracked.words.index("weight") + 1] if "weight" in tracked.words[:-1] else ""
@@ -83,9 +83,9 @@ def _checked_proxy(draft: Draft, source: Source, script: Directive, tracked: Dir
     for one in script.all("fall", "rise"):
         if one.value != "1":
             draft.note(source.at(one.line), f"{one.name} {one.value}: once counts here")
-    draft.unread(source, script, frozenset({"script", "process", "interval", "weight", "fall", "rise", "user",
+    draft.note_unknown(source, script, frozenset({"script", "process", "interval", "weight", "fall", "rise", "user",
                                                    "timeout"}))
-    servers = [draft.helper(name, "real-server") for name in _PROXIES]
+    servers = [draft.helper_node(name, "real-server") for name in _PROXIES]
     is_its_own = "haproxy" in f"{script.value} {script.last('script', 'process').value}"
     what = "haproxy.cfg is not read: the proxy" if is_its_own else "what it looks after is HAProxy here, which"
     draft.note(source.at(script.line), f"{what} hands requests to {' and '.join(servers)}, port 80")

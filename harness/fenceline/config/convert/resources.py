@@ -10,27 +10,27 @@ import re
 from typing import Any
 
 from fenceline.config.convert import clusterfs
-from fenceline.config.convert.cibvalues import (
+from fenceline.config.formats.cib.values import (
     INFINITY,
     Settings,
-    duration,
+    convert_duration,
     is_true,
-    says_nothing,
-    score,
-    settings,
-    shown,
+    is_default,
+    parse_score,
+    read_settings,
+    format_pair,
 )
 from fenceline.config.convert.constraintreader import ConstraintReader
 from fenceline.config.convert.constraints import Constraints
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.draftparts import DAEMONS
+from fenceline.config.convert.draft_resources import DAEMONS
 from fenceline.config.convert.fencedevices import import_stonith
 from fenceline.config.convert.fencelevels import as_levels, levels_of
 from fenceline.config.convert.mirrored import Mirrored
 from fenceline.config.convert.operations import USUAL, import_operations, say_operation
 from fenceline.config.convert.pings import attribute_of, import_ping, pings
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 #: What each group is, unless it says otherwise.
 _OF_GROUPS = {("ordered", "true"), ("collocated", "true")}
@@ -89,7 +89,7 @@ class Resources(Mirrored):
             self._bare_mirrors()
             return
         if not self._units:
-            raise draft.refused(f"{self._source.name} has no primitive and no group that could be a service")
+            raise draft.error_with_notes(f"{self._source.name} has no primitive and no group that could be a service")
         self._fencing()
         attribute = attribute_of(draft, self._source, pings(self._ping)) if self._ping else ""
         constraints = ConstraintReader(draft, self._source, self._configuration, list(self._units),
@@ -134,7 +134,7 @@ class Resources(Mirrored):
         """Whose services matter more is fenced later, where anything has a priority."""
         wait, place = self._properties.get("priority-fencing-delay", ("", ""))
         if self._weighs and any("priority" in one.get("meta", ()) for one in self._draft.raw["services"].values()):
-            self._draft.raw["fencing"]["priority_delay"] = duration(self._draft, wait, place)
+            self._draft.raw["fencing"]["priority_delay"] = convert_duration(self._draft, wait, place)
         elif wait:
             why = "nothing has a priority" if self._weighs else "nobody waits for it"
             self._draft.note(place, f"priority-fencing-delay={wait}: without effect: {why}")
@@ -145,7 +145,7 @@ class Resources(Mirrored):
         self._fencing()
         for clone, config in self._mirrors.items():
             place = self._place(clone)
-            name = draft.mirror(config, place)
+            name = draft.drbd_resource(config, place)
             draft.note(place, f"{clone}: nothing is on the DRBD resource {config}: here it is mounted on /srv/{name}")
             draft.service(name, place, [{"kind": "filesystem", "drbd": name, "mountpoint": f"/srv/{name}"}],
                           {"ordered": False})
@@ -188,7 +188,7 @@ class Resources(Mirrored):
     def _runs_everywhere(self, clone: Element) -> bool:
         """Whether a topology has what ``clone`` runs, the same on each node: a web server, without a disk or an address
         of its own."""
-        found = settings(self._draft, self._source, clone, "meta_attributes")
+        found = read_settings(self._draft, self._source, clone, "meta_attributes")
         types = [one.get("type") for one in clone.walk() if one.tag == "primitive"]
         kinds = {DAEMONS.get(word.lower(), word) for word in types}
         mounts = clusterfs.mounts(clone)
@@ -206,7 +206,7 @@ class Resources(Mirrored):
     def _clone(self, clone: Element) -> None:
         """What the clone of a DRBD resource says beside that; two masters are two primaries."""
         for one in (clone, *clone.all("primitive")):
-            for name, (value, place) in settings(self._draft, self._source, one, "meta_attributes").items():
+            for name, (value, place) in read_settings(self._draft, self._source, one, "meta_attributes").items():
                 word = name.replace("_", "-")
                 if word in ("master-max", "promoted-max") and value not in ("0", "1") and one is not clone:
                     self._draft.note(place, f"{one.get('id')}: {name}={value}: without effect: it counts on the clone")
@@ -221,7 +221,7 @@ class Resources(Mirrored):
                     self._doubled.add(clone.get("id"))
                 elif word == "target-role" and value.lower() in ("slave", "unpromoted"):
                     self._draft.note(place, f"{one.get('id')} is never promoted (target-role={value}): here it is")
-                elif not _is_usual(word, value) and not says_nothing(USUAL, word, value):
+                elif not _is_usual(word, value) and not is_default(USUAL, word, value):
                     self._draft.note(place, f"{clone.get('id')}: {name}={value}: not expressed")
         for one in clone.all("primitive"):
             for op in (op for block in one.all("operations") for op in block.all("op")):
@@ -230,11 +230,11 @@ class Resources(Mirrored):
 
     def _mirror(self, config: str) -> dict[str, Any]:
         clone = next(clone for clone, mirrored in self._mirrors.items() if mirrored == config)
-        name = self._draft.mirror(config, self._place(clone))
+        name = self._draft.drbd_resource(config, self._place(clone))
         return next(one for one in self._draft.raw["storage"]["drbd"] if one["name"] == name)
 
     def _settings(self, element: Element) -> Settings:
-        return settings(self._draft, self._source, element, "instance_attributes")
+        return read_settings(self._draft, self._source, element, "instance_attributes")
 
     def _service(self, members: list[str], constraints: Constraints) -> str | None:
         group: list[dict[str, Any]] = []
@@ -270,13 +270,13 @@ class Resources(Mirrored):
     def _service_everywhere(self, name: str, place: str, constraints: Constraints) -> str | None:
         """The clone ``name`` as a service that is active on all nodes."""
         nodes = str(len(self._draft.cluster_nodes))
-        told = settings(self._draft, self._source, self._metas[name], "meta_attributes")
+        told = read_settings(self._draft, self._source, self._metas[name], "meta_attributes")
         before = clusterfs.awaited(self._metas[name], self._configuration)
         if before and "interleave" not in {**self._defaults, **told}:
             self._draft.note(place, f"{name} is not interleaved: there it waits until {' and '.join(before)} runs on "
                                     "every node, here on its own")
         for word, (value, where) in told.items():
-            if not _is_usual(word, value) and not says_nothing(USUAL | {("clone-max", nodes)}, word, value):
+            if not _is_usual(word, value) and not is_default(USUAL | {("clone-max", nodes)}, word, value):
                 self._draft.note(where, f"{name}: {word}={value}: not expressed: it is on every node")
         if any(constraints.scores.get(name, {}).values()):
             self._draft.note(place, f"{name}: where it may run or would rather be: not expressed: it is on every node")
@@ -299,20 +299,20 @@ class Resources(Mirrored):
         for primitive in self._units[name]:
             own = outer if primitive is self._metas[name] else {**outer, **self._meta(primitive)}
             value, place = own.get("resource-stickiness", default)
-            total += score(self._draft, value, place or self._source.name)
+            total += parse_score(self._draft, value, place or self._source.name)
             value, place = own.get("priority", self._defaults.get("priority", ("0", "")))
-            priority += score(self._draft, value, place or self._source.name) if self._weighs else 0
+            priority += parse_score(self._draft, value, place or self._source.name) if self._weighs else 0
         return total, priority
 
     def _meta(self, element: Element) -> Settings:
         """The meta attributes of ``element``."""
         # with underscores, as before Pacemaker 1
-        found = {word.replace("_", "-"): told for word, told in settings(
+        found = {word.replace("_", "-"): told for word, told in read_settings(
             self._draft, self._source, element, "meta_attributes").items()}
         for word, (value, place) in found.items():
             if word == "target-role" and value.lower() == "stopped":
                 self._draft.note(place, f"{element.get('id')} is stopped (target-role): here it starts")
-            elif word != "resource-stickiness" and (word != "priority" or not self._weighs) and not says_nothing(
+            elif word != "resource-stickiness" and (word != "priority" or not self._weighs) and not is_default(
                     USUAL | _OF_GROUPS, word, value):
                 self._draft.note(place, f"{element.get('id')}: {word}={value}: not expressed")
         for one in element.all("utilization"):
@@ -348,7 +348,7 @@ class Resources(Mirrored):
             known = set()
         for key, value in values.items():
             if part is not None and key not in known:
-                draft.note(found[key][1], f"{name}: {shown(key, value)}: not expressed")
+                draft.note(found[key][1], f"{name}: {format_pair(key, value)}: not expressed")
         if part is not None:
             import_operations(draft, self._source, primitive, part)
         return part

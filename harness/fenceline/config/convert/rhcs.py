@@ -15,10 +15,10 @@ from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.failoverdomain import domain_of
 from fenceline.config.convert.fencedevices import IPMI, REACHED_BY, but_safe
 from fenceline.config.convert.fencelevels import Device, as_levels
-from fenceline.config.convert.kinds import FileKind, file_kind
-from fenceline.config.convert.source import Source
+from fenceline.config.convert.file_kinds import FileKind, register_file_kind
+from fenceline.config.formats.source import Source
 from fenceline.config.convert.votequorum import QUORUM_HOST
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
@@ -85,7 +85,7 @@ def import_cluster_conf(draft: Draft, source: Source) -> Draft:
     _depend(draft, source, rm, services)
     _unused(draft, source, rm, [*resources.values(), *domains])
     if not draft.raw["services"]:
-        raise draft.refused(f"{source.name}: nothing of its services can be expressed")
+        raise draft.error_with_notes(f"{source.name}: nothing of its services can be expressed")
     return draft.finish(links)
 
 
@@ -94,12 +94,12 @@ def _membership(draft: Draft, source: Source, root: Element, stack: dict[str, An
     totem, quorumd = root.first("totem"), root.first("quorumd")
     token = totem.get("token") if totem else ""
     if token:
-        stack["token"] = format_duration(draft.number(token, source.at(totem.line)) / 1000)
+        stack["token"] = format_duration(draft.parse_number(token, source.at(totem.line)) / 1000)
     else:
         stack["token"] = "10s"
         draft.note(source.name, "totem has no token: 10s, cman's own default")
     if totem and totem.get("consensus"):
-        stack["consensus"] = format_duration(draft.number(totem.get("consensus"), source.at(totem.line)) / 1000)
+        stack["consensus"] = format_duration(draft.parse_number(totem.get("consensus"), source.at(totem.line)) / 1000)
     quorum = stack["quorum"]
     members = draft.cluster_nodes
     quorum["policy"] = "two_node" if cman.get("two_node") == "1" and len(members) == 2 else "majority"
@@ -113,7 +113,7 @@ def _membership(draft: Draft, source: Source, root: Element, stack: dict[str, An
     if quorumd:
         place = source.at(quorumd.line)
         quorum.clear()
-        quorum.update(policy="qdevice", device=draft.helper(QUORUM_HOST, "quorum-device"), without_quorum="stop")
+        quorum.update(policy="qdevice", device=draft.helper_node(QUORUM_HOST, "quorum-device"), without_quorum="stop")
         if votes_of(root) > 1:
             quorum["algorithm"] = "lms"
         draft.note(place, f"quorumd (quorum disk {quorumd.get('label') or quorumd.get('device')}): in its place a "
@@ -131,7 +131,7 @@ def _votes(draft: Draft, source: Source, nodes: list[Element], is_counted: bool)
     """Gives the nodes their votes, where they may have any but one."""
     for node in (one for one in nodes if one.get("votes", "1") != "1"):
         votes, place = node.get("votes"), source.at(node.line)
-        keeps = is_counted and draft.number(votes, place) <= MOST_VOTES
+        keeps = is_counted and draft.parse_number(votes, place) <= MOST_VOTES
         if keeps:
             draft.raw["nodes"][draft.known_node(node.get("name"))]["votes"] = int(votes)
         draft.note(place, f"{node.get('name')} has {votes} votes: {'here too' if keeps else 'every node has one here'}")
@@ -183,7 +183,7 @@ def _fencing(draft: Draft, source: Source, root: Element, nodes: list[Element]) 
                                                 f"virtual BMC and fence_ipmilan{but_safe(agent)}")
             delay = one.get("delay") or (device.get("delay") if device else "")
             if delay:
-                fencing.setdefault("delay", {})[name] = format_duration(draft.seconds(delay, source.at(one.line)))
+                fencing.setdefault("delay", {})[name] = format_duration(draft.parse_seconds(delay, source.at(one.line)))
             say_attributes(draft, source, one, {"name", "delay", "action", "option"} | REACHED_BY,
                            f"device {one.get('name')}")
         if used and (action := _action(used, devices)) != fencing.setdefault("action", action):
@@ -278,7 +278,7 @@ def _service(draft: Draft, source: Source, service: Element, domains: Sequence[E
 def _mirror(draft: Draft, source: Source, drbd: Element, inside: Sequence[Element]) -> None:
     """A DRBD resource, which is promoted where the first file system ``inside`` of it is mounted."""
     is_known = f"drbddisk::{drbd.get('resource')}" in draft.drbd_devices  # of drbd.conf
-    name = draft.mirror(drbd.get("resource"), source.at(drbd.line))
+    name = draft.drbd_resource(drbd.get("resource"), source.at(drbd.line))
     devices = [told for one in inside if (told := one.get("device")).startswith("/dev/drbd")]
     if devices and not is_known:
         draft.drbd_devices.setdefault(devices[0], name)
@@ -335,5 +335,5 @@ def _part(draft: Draft, source: Source, one: Element, group: list[dict[str, Any]
     return None
 
 
-file_kind(FileKind(name="cluster.conf", order=100, tags=("cluster",), beside=frozenset({"drbd.conf"}),
+register_file_kind(FileKind(name="cluster.conf", order=100, tags=("cluster",), companions=frozenset({"drbd.conf"}),
                    read=lambda draft, files: import_cluster_conf(draft, files["cluster.conf"][0])))

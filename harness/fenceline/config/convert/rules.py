@@ -6,10 +6,10 @@ import operator
 import re
 from collections.abc import Mapping
 
-from fenceline.config.convert.cibvalues import INFINITY, score
+from fenceline.config.formats.cib.values import INFINITY, parse_score
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 _COMPARED = {"lt": operator.lt, "lte": operator.le, "gt": operator.gt, "gte": operator.ge, "eq": operator.eq,
              "ne": operator.ne}
@@ -69,11 +69,11 @@ def scored(draft: Draft, source: Source, rule: Element, attributes: Attributes) 
     if found is None or not (named or rule.get("score")):
         return None
     if not named:
-        return [(found, score(draft, rule.get("score"), source.at(rule.line)))]
+        return [(found, parse_score(draft, rule.get("score"), source.at(rule.line)))]
     values = attributes.get(named, {})
     if not all(_SCORE.fullmatch(values.get(node, "")) for node in found):
         return None
-    return [({node}, score(draft, values[node], source.at(rule.line))) for node in sorted(found)]
+    return [({node}, parse_score(draft, values[node], source.at(rule.line))) for node in sorted(found)]
 
 
 def said_by(rule: Element) -> str:
@@ -101,5 +101,5 @@ def looks_at(draft: Draft, source: Source, location: Element, attribute: str) ->
         return "prefer"
     few = [word for word in how if word in ("lt", "lte", "eq")]
     is_either = len(told) == 1 or rule.get("boolean-op").lower() == "or"
-    is_ban = rule.get("score") and score(draft, rule.get("score"), source.at(rule.line)) <= -INFINITY
+    is_ban = rule.get("score") and parse_score(draft, rule.get("score"), source.at(rule.line)) <= -INFINITY
     return "must" if few and is_ban and is_either and set(how) <= {*few, "not_defined"} else ""

@@ -9,15 +9,15 @@ import re
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from fenceline.config.convert.cibbuild import Word, line_of
-from fenceline.config.convert.limits import MIB, Allowance, cpu_limit
-from fenceline.config.convert.sessions import NUMBERED, without_answers
+from fenceline.config.formats.cib.builder import Word, line_of
+from fenceline.config.formats.limits import MIB, Allowance, cpu_limit
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX, blank_output
 from fenceline.config.convert.shellcontrol import Left, Reader
 from fenceline.config.convert.shellprints import filtered, handed_on, of_xargs, printed
 from fenceline.config.convert.shellstreams import TELLS, Streams
 from fenceline.config.convert.shellvalues import UNKNOWN, Status, Value, Values, holds, is_known, masked, unknown
 from fenceline.config.convert.shellwords import Words
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def _parser() -> Parser:
 
 
 #: What stands before a command that was copied from a terminal, or from the shell's history.
-_PROMPT = re.compile(rf"^[ \t]*(?:{NUMBERED}(?=(?:sudo )?(?:pcs|crm) )|"
+_PROMPT = re.compile(rf"^[ \t]*(?:{HISTORY_PREFIX}(?=(?:sudo )?(?:pcs|crm) )|"
                      r"\[[^\]\n]*\][#$][ \t]*|"
                      r"(?:\$|[\w.@~:/-]+[#$])[ \t]+(?=(?:sudo )?(?:pcs|crm) )|"
                      r"\[[\w.,*-]+\][ \t]+(?=\w))", re.MULTILINE)
@@ -66,7 +66,7 @@ def read_shell(source: Source, reader: Reader) -> None:
         FencelineError: a quotation mark or a block is not closed; with the line.
         InputLimitError: its loops, functions, variables or patterns take too much work to follow.
     """
-    text = without_answers(source.text.replace("\r", ""))
+    text = blank_output(source.text.replace("\r", ""))
     text = _OTHERWISE.sub(lambda match: masked(match[0]), text)
     text = _INNER_COMMENT.sub("", _OLD_SUM.sub(r"$((\1))", text))
     text = _PROMPT.sub("", _GOES_ON.sub("", text)).encode(errors="replace")

@@ -9,7 +9,7 @@ from collections.abc import Collection, Sequence
 from itertools import count
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.cibbuild import Word, line_of
+from fenceline.config.formats.cib.builder import Word, line_of
 from fenceline.config.convert.shellpatterns import with_classes
 
 _SPEC = re.compile(r"%(%|(-?0?\d{0,3})([sdi]))")

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from fenceline.config.convert.cibbuild import line_of
+from fenceline.config.formats.cib.builder import line_of
 from fenceline.config.convert.shellcontrol import Control
 from fenceline.config.convert.shellprints import filtered, printed
 from fenceline.config.convert.shellvalues import Status, is_known

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from fenceline.config.convert.cibbuild import Word
+from fenceline.config.formats.cib.builder import Word
 from fenceline.config.convert.shellprints import unescaped
 from fenceline.config.convert.shellvalues import Values
 

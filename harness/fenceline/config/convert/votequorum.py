@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.corosynclinks import say_unread, value_of, values_of
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.model.units import format_duration
 
 QUORUM_HOST = "quorum-host"
@@ -40,7 +40,7 @@ def import_quorum(draft: Draft, source: Source, block: Directive, stack: dict[st
     expected = values.get("expected_votes")
     listed = sum(int(told) if (told := value_of(node, "quorum_votes")).isdigit() else 1 for _, node in nodes)
     votes = (listed or len(draft.cluster_nodes)) + sum(_device_votes(draft, device) for device in block.all("device"))
-    if expected and draft.number(expected.value, source.at(expected.line)) != votes:
+    if expected and draft.parse_number(expected.value, source.at(expected.line)) != votes:
         draft.note(source.at(expected.line), f"expected_votes {expected.value}: here as many are expected as there "
                                              f"are, {votes}")
     for device in block.all("device"):
@@ -58,7 +58,7 @@ def import_quorum(draft: Draft, source: Source, block: Directive, stack: dict[st
 
 def _is_on(draft: Draft, source: Source, values: Mapping[str, Directive], word: str) -> bool:
     """Whether ``word`` is switched on: by a number, and by any but 0."""
-    return word in values and draft.number(values[word].value, source.at(values[word].line)) != 0
+    return word in values and draft.parse_number(values[word].value, source.at(values[word].line)) != 0
 
 
 def _device_votes(draft: Draft, device: Directive) -> int:
@@ -100,7 +100,7 @@ def _alone(draft: Draft, source: Source, values: Mapping[str, Directive], quorum
 
 
 def _milliseconds(draft: Draft, source: Source, one: Directive) -> str:
-    return format_duration(max(draft.number(one.value, source.at(one.line)), 100) / 1000)
+    return format_duration(max(draft.parse_number(one.value, source.at(one.line)), 100) / 1000)
 
 
 def _breaker(draft: Draft, source: Source, one: Directive, ids: Mapping[str, str]) -> str:
@@ -115,7 +115,7 @@ def _breaker(draft: Draft, source: Source, one: Directive, ids: Mapping[str, str
 
 
 def _device(draft: Draft, source: Source, device: Directive, quorum: dict[str, Any], ids: Mapping[str, str]) -> None:
-    quorum.update(policy="qdevice", device=draft.helper(QUORUM_HOST, "quorum-device"))
+    quorum.update(policy="qdevice", device=draft.helper_node(QUORUM_HOST, "quorum-device"))
     times = values_of(device)
     for word, (ours, usual) in _DEVICE_TIMES.items():
         quorum[ours] = _milliseconds(draft, source, times.get(word) or Directive((word, str(usual)), device.line))

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 
 OWNER = 255  # the priority of who owns the address: nothing lowers it
 #: What keepalived takes where a director does not say it.

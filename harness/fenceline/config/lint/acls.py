@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibbuild import logical_lines
+from fenceline.config.formats.cib.builder import logical_lines
 
 _NOTHING = "no scenario: nobody asks as another user"
 _ROLE = re.compile(r"(?:^role|\bacl\s+role\s+create)\s+(?:id=)?([\w.-]+)")

@@ -11,7 +11,7 @@ from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig, nodes_of
-from fenceline.config.convert.cibvalues import INFINITY, points
+from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.needs import HELPER_AGENTS
 
@@ -61,7 +61,7 @@ def beside(cib: Cib, one: Primitive) -> set[str]:
     """The units that are always where ``one`` is, itself among them."""
     ties: dict[str, set[str]] = {}
     for told in cib.constraints("rsc_colocation"):
-        if points(told.get("score", "INFINITY")) >= INFINITY:
+        if score_or_zero(told.get("score", "INFINITY")) >= INFINITY:
             for mine, its in cib.dependencies(told):
                 ties.setdefault(mine, set()).add(its)
                 ties.setdefault(its, set()).add(mine)

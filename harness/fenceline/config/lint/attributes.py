@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Cib, Primitive, natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.placement import allowed_nodes
-from fenceline.config.convert.cibvalues import INFINITY, points
+from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 
 #: Agents that set attributes of nodes: {type: (the parameter that names it, what it is called otherwise)}.
@@ -128,7 +128,7 @@ def ping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             rule = next(block for block in location.walk() if any(part is condition for part in block.children))
             is_up = how in ("gt", "gte") or (how == "eq" and wanted > 0)
             is_alone = sum(part.tag == "expression" for part in rule.children) == 1
-            if points(rule.get("score", "0")) <= -INFINITY and is_up and (is_alone or rule.get("boolean-op") != "and"):
+            if score_or_zero(rule.get("score", "0")) <= -INFINITY and is_up and (is_alone or rule.get("boolean-op") != "and"):
                 yield diagnostic_at(cib.at(condition), cib.at(location),
                          message=f"{location.get('id')}: it is kept off the nodes where {name} is {how} {wanted}: those "
                               "that are connected")

@@ -8,8 +8,8 @@ from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import points
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.cib.values import score_or_zero
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.needs import HELPER_AGENTS
 
 #: Who says nothing of the role means any instance; an address for readers may follow the others on purpose.
@@ -58,7 +58,7 @@ def _is_found_at(cib: Cib, web: str, other: str, together: dict[str, set[str]]) 
 def order_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """What needs another is after it, and may be on another node."""
     cib = config.cib
-    together = _linked(pair for one in cib.constraints("rsc_colocation") if points(one.get("score", "INFINITY")) > 0
+    together = _linked(pair for one in cib.constraints("rsc_colocation") if score_or_zero(one.get("score", "INFINITY")) > 0
                        for pair in cib.dependencies(one))
     parted = _parted(cib)
     for one in cib.constraints("rsc_order"):
@@ -81,7 +81,7 @@ def order_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def beside_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address that waits for a cloned service, and stays where that died."""
     cib = config.cib
-    together = _linked(pair for one in cib.constraints("rsc_colocation") if points(one.get("score", "INFINITY")) >= 0
+    together = _linked(pair for one in cib.constraints("rsc_colocation") if score_or_zero(one.get("score", "INFINITY")) >= 0
                        for pair in cib.dependencies(one))
     parted = _parted(cib)
     for one in cib.constraints("rsc_order"):
@@ -126,7 +126,7 @@ def weightless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A colocation that Pacemaker ignores: other rules take it as it was meant."""
     cib = config.cib
     for one in cib.constraints("rsc_colocation"):
-        if points(one.get("score")) == 0 and not any(block.get("score") for block in one.all("resource_set")):
+        if score_or_zero(one.get("score")) == 0 and not any(block.get("score") for block in one.all("resource_set")):
             ties = " and ".join(dict.fromkeys(name for pair in cib.dependencies(one) for name in pair))
             yield diagnostic_at(cib.at(one), is_note=bool(one.get("score")),
                      message=f"{one.get('id')} has {'the score 0' if one.get('score') else 'no score, which is 0'}: "
@@ -151,7 +151,7 @@ def colocation_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             # the storage may be told to follow what is on it, too
             needs = is_storage(cib, other) or (is_storage(cib, mine) and not is_local(cib, other))
             needs = needs or (is_local(cib, other) and any(part.type == "Filesystem" for part in cib.primitives_in[other]))
-            if alone and points(one.get("score", "INFINITY")) > 0 and needs:
+            if alone and score_or_zero(one.get("score", "INFINITY")) > 0 and needs:
                 beside = [place for pair, place in serial.items() if pair == {mine, other}]
                 yield diagnostic_at(cib.at(one), *beside,
                          message=f"{one.get('rsc') or mine} is where {one.get('with-rsc') or other} is, and no order that "
@@ -171,7 +171,7 @@ def without_role(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for unit, clone in cib.dependencies(one):
             needs = (clone, unit) in after or any(part.type == "drbd" for part in cib.primitives_in.get(clone, ())) or any(
                 part.type in ADDRESS_AGENTS for part in cib.primitives_in.get(unit, ()))
-            if (cib.is_promotable(clone) and needs and unit != clone and points(one.get("score", "INFINITY")) > 0
+            if (cib.is_promotable(clone) and needs and unit != clone and score_or_zero(one.get("score", "INFINITY")) > 0
                     and roles.get(clone, "").lower() in ANY_ROLE):
                 yield diagnostic_at(cib.at(one), message=f"{one.get('rsc') or unit} is with any instance of "
                                            f"{one.get('with-rsc') or clone}, not with the promoted one: it may be put "
@@ -186,7 +186,7 @@ def of_a_replica(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told: dict[str, list[tuple[str, Element]]] = {}
     for one in cib.constraints("rsc_colocation"):
         roles = _words_of(cib, one, "with-rsc", "role")
-        score = points(one.get("score", "INFINITY"))
+        score = score_or_zero(one.get("score", "INFINITY"))
         for unit, clone in cib.dependencies(one):
             types = {part.type for part in cib.primitives_in.get(unit, ())}
             if not cib.is_promotable(clone) or types.isdisjoint(ADDRESS_AGENTS):
@@ -251,7 +251,7 @@ def _linked(ties: Iterable[tuple[str, str]]) -> dict[str, set[str]]:
 
 def _parted(cib: Cib) -> set[frozenset[str]]:
     """Units that a colocation keeps apart: a minus too much is told as that."""
-    return {frozenset(pair) for one in cib.constraints("rsc_colocation") if points(one.get("score", "INFINITY")) < 0
+    return {frozenset(pair) for one in cib.constraints("rsc_colocation") if score_or_zero(one.get("score", "INFINITY")) < 0
             for pair in cib.dependencies(one)}
 
 

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.limits import InputLimitError
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.limits import InputLimitError
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import floating, own_addresses
 
 _MAX_REPLICAS = 4096

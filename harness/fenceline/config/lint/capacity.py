@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import Settings
+from fenceline.config.formats.cib.values import Settings
 
 
 @cib_rule("no-room", "Pacemaker Explained, Utilization and Placement Strategy", SHOWN_BY_POWER_LOSS)

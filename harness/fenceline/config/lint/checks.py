@@ -10,8 +10,8 @@ from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.convert.keepalivedtext import misspelt_ids
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 from fenceline.config.lint.keepalived import Instance, defined, instances, script_of
@@ -172,7 +172,7 @@ def slow_check(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
             more = [one.at(fall)] if fall and fall.value.isdigit() and int(fall.value) > 1 else []
             if told is None or (block.name == "vrrp_script" and block.value not in tracked):
                 continue
-            wait = (seconds(told.value) or 0.0) * (int(fall.value) if fall and fall.value.isdigit() else 1)
+            wait = (parse_seconds(told.value) or 0.0) * (int(fall.value) if fall and fall.value.isdigit() else 1)
             if wait > max(budget, 30.0):
                 yield diagnostic_at(one.at(told), *more, message=f"{' '.join(block.words)}: {wait:g} s until a failure is noticed, "
                                                    f"and the budget is {budget:g} s")

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.cibvalues import BOOLEANS
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.values import BOOLEANS
 from fenceline.config.convert.failoverdomain import is_set
 
 _SCHEDULERS = ("rr", "wrr", "lc", "wlc", "lblc", "lblcr", "sh", "mh", "dh", "fo", "ovf", "sed", "nq", "twos")

@@ -10,9 +10,9 @@ from fenceline.config.source.fence_devices import RESERVATION_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.volumes import volume_of
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import floating_anywhere
 
 _RECOVERY = ("", "restart", "relocate", "disable", "restart-disable")
@@ -209,7 +209,7 @@ def other_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                         yield diagnostic_at(source.at(told.line), source.at(one.line),
                                  message=f"{name}: {word}={value} is on the disk of {other}: when the two are on "
                                       "different nodes it does not start")
-                group, volume = volume_of(told.get("device")) if told.tag == "fs" else ("", "")
+                group, volume = parse_lvm_path(told.get("device")) if told.tag == "fs" else ("", "")
                 active = [part for _, part in own if group and part.get("vg_name") == group]
                 if active and all(part.get("lv_name") not in ("", volume) for part in active):
                     yield diagnostic_at(*(source.at(part.line) for part in active), source.at(told.line),

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of, in_one_network, network
 from fenceline.config.lint.addresses import floating_anywhere
 from fenceline.config.lint.quorum import votes

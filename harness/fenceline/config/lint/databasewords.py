@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
-from fenceline.config.convert.names import is_address
+from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, own_addresses
 from fenceline.config.lint.replicas import replicated
 

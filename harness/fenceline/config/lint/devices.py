@@ -10,7 +10,7 @@ from fenceline.config.source.fence_devices import RESERVATION_AGENTS, fence_targ
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.adopt.outlets import PDUS
-from fenceline.config.convert.cibvalues import is_true
+from fenceline.config.formats.cib.values import is_true
 from fenceline.config.convert.fencedevices import IPMI
 from fenceline.config.convert.fencelevels import devices_in
 from fenceline.config.lint.addresses import floating

@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.fence_devices import fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.addresses import floating_anywhere
 from fenceline.config.lint.devices import BMCS, fences
 
@@ -59,7 +59,7 @@ def may_not(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if word and device.value(word) in moved:
             yield diagnostic_at(device.parameters[word][1], message=f"{device.id} asks {device.value(word)}, an address that the "
                                                       "cluster moves: it is where the service is, or nowhere")
-        base, most = (seconds(device.value(f"pcmk_delay_{which}")) or 0.0 for which in ("base", "max"))
+        base, most = (parse_seconds(device.value(f"pcmk_delay_{which}")) or 0.0 for which in ("base", "max"))
         if 0 < most < base:
             yield diagnostic_at(device.parameters["pcmk_delay_max"][1], device.parameters["pcmk_delay_base"][1],
                      message=f"{device.id}: pcmk_delay_max is {most:g} s, and pcmk_delay_base {base:g} s: Pacemaker takes "

@@ -10,7 +10,7 @@ from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVAT
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.placement import allowed_nodes, nothing_may_run, location_scores
-from fenceline.config.convert.cibvalues import points, seconds
+from fenceline.config.formats.cib.values import score_or_zero, parse_seconds
 from fenceline.config.convert.fencedevices import TOYS
 from fenceline.config.lint.devices import BMCS, fences
 from fenceline.config.lint.spelling import misspelt
@@ -61,8 +61,8 @@ def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib = config.cib
     if not config.is_two_node or not fences(cib) or all(one.type in RESERVATION_AGENTS for one in cib.devices):
         return
-    if points(_property(config, "priority-fencing-delay")) or seconds(_property(config, "priority-fencing-delay")):
-        if not any(points(one.meta.get("priority", ("0", ""))[0]) for one in cib.resources):
+    if score_or_zero(_property(config, "priority-fencing-delay")) or parse_seconds(_property(config, "priority-fencing-delay")):
+        if not any(score_or_zero(one.meta.get("priority", ("0", ""))[0]) for one in cib.resources):
             yield diagnostic_at(config.option("priority-fencing-delay").location,
                      message="priority-fencing-delay and no resource with a priority: it delays nothing")
         return
@@ -72,12 +72,12 @@ def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return  # it is for somebody whose name is wrong, which is told
     if misspelt(config).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
         return  # it was meant
-    if not any(told.values()) and not any(seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
+    if not any(told.values()) and not any(parse_seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
         yield diagnostic_at(*(one.location for one in cib.devices),
                  message=f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no "
                       "priority-fencing-delay: when the two nodes lose each other, both are shot")
     elif len(told) == 2 and len(set(told.values())) == 1 and not any(
-            seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
+            parse_seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
         yield diagnostic_at(*(one.location for one in cib.devices),
                  message=f"both nodes have the same delay of {next(iter(told.values())):g} s: they shoot each other all "
                       "the same, that much later")
@@ -140,7 +140,7 @@ def on_its_own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         if len(told) == 1 and told[0] in config.members and told[0] in where and len(where) > 1:
             # it was kept off another one, which is no use
             wrong = [cib.at(one) for one in cib.constraints("rsc_location") if device.id in cib.location_targets(one)
-                     and points(one.get("score", "0")) < 0]
+                     and score_or_zero(one.get("score", "0")) < 0]
             # Pacemaker does without: where no device is kept off any node, nobody forgot it
             yield diagnostic_at(*wrong, device.location, is_note=not any(banned.values()),
                      message=f"{device.id} fences {told[0]} and may run there: while it does, its monitor tells nothing "
@@ -186,7 +186,7 @@ def late(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if (first := config.option("priority-fencing-delay")) is not None:
         told.append(("priority-fencing-delay", first.value, first.location))
     for word, value, place in told if fences(cib) else ():
-        waits_ = max((seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0)
+        waits_ = max((parse_seconds(part.rpartition(":")[2]) or 0.0 for part in re.split(r"[;\s]+", value)), default=0.0)
         if waits_ >= _LATE:
             yield diagnostic_at(place, message=f"{word} is {value}: a lost node is fenced {waits_:g} s later, and nobody takes over "
                                  "before; it need only be longer than a fencing takes to begin")
@@ -234,11 +234,11 @@ def too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if not fences(cib):
         return
     told = config.option("stonith-timeout")
-    given = (seconds(told.value) if told else None) or 60.0
+    given = (parse_seconds(told.value) if told else None) or 60.0
     found: dict[str, tuple[list[str], list[str]]] = {}
     for device in cib.devices:
         own = next((name for name in ("pcmk_reboot_timeout", "pcmk_off_timeout") if name in device.parameters), None)
-        time = (seconds(device.value(own)) or given) if own else given
+        time = (parse_seconds(device.value(own)) or given) if own else given
         needs, sum_ = minimum_fencing_s(config, device)
         if time < needs:
             place = device.parameters[own][1] if own else told.location if told else device.location
@@ -248,7 +248,7 @@ def too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             texts.append(f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} ({device.type}) needs {needs:g} "
                          f"s: {sum_}: its fencing always fails")
             continue
-        if device.type == "fence_kdump" and time < (wait := seconds(device.value("timeout", "60")) or 60.0):
+        if device.type == "fence_kdump" and time < (wait := parse_seconds(device.value("timeout", "60")) or 60.0):
             yield diagnostic_at(device.parameters[own][1] if own else told.location if told else device.location, device.location,
                      message=f"{own or 'stonith-timeout'} is {time:g} s, and {device.id} waits for up to {wait:g} s for a "
                           "node that writes its memory: it is given up before that, and the dump is cut short")

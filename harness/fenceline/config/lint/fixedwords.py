@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.haproxy import sections
 
 #: What each of them knows, of any version.

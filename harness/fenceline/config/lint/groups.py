@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import INFINITY, is_true, points
+from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 
 _WHY = {"ordered": "its members start at once, what needs a disk before that is mounted",
         "collocated": "its members may be on different nodes"}
@@ -48,6 +48,6 @@ def against(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 and told.get("score", "INFINITY") != "0" and told.get("first-action") in ("", "start"):
             yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} waits for {other}, which comes later in their group: "
                                         "neither starts")
-        elif not is_order and points(told.get("score", "INFINITY")) <= -INFINITY:
+        elif not is_order and score_or_zero(told.get("score", "INFINITY")) <= -INFINITY:
             yield diagnostic_at(cib.at(told), message=f"{told.get('id')}: {one} may not be where {other} is, and both are in one "
                                         f"group: {names[max(names.index(one), names.index(other))]} never starts")

@@ -9,7 +9,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_REPLICATION_LOSS, Diagnost
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
-from fenceline.config.convert.cibvalues import is_true
+from fenceline.config.formats.cib.values import is_true
 
 _TOLD = "SAPHanaSR(7), SAPHanaSR.py(7): global.ini, sudoers"
 #: The hooks that tell Pacemaker whether the other site has all: those of SUSE, and of Red Hat.

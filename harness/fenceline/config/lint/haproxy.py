@@ -10,8 +10,8 @@ from fenceline.config.source.cib_view import short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import seconds
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.source import Source
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 
 _SHORTEST = 200  # ms: a time for clients and servers below it is one in seconds that lacks its unit
@@ -293,7 +293,7 @@ def slow(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
 
 def _seconds(text: str) -> float:
     """A time of HAProxy's, which is in milliseconds if nothing else is said."""
-    return 0.0 if not text else (seconds(text if not text.isdigit() else f"{text}ms") or 0.0)
+    return 0.0 if not text else (parse_seconds(text if not text.isdigit() else f"{text}ms") or 0.0)
 
 
 @rule("proxy-several-writers", "MariaDB, Galera Cluster, known limitations: conflicting writes are rolled back",

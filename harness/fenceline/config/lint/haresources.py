@@ -11,7 +11,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHI
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.convert.drbd import devices_of
-from fenceline.config.convert.volumes import volume_of
+from fenceline.config.formats.lvm_paths import parse_lvm_path
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/|::|$)")
 #: What needs no file system, or is there for its sake.
@@ -169,7 +169,7 @@ def group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         groups = {word.split("::")[1] for word in words if word.startswith("LVM::")}
         for word in words:
             device = word.split("::")[1] if word.startswith("Filesystem::") else ""
-            name = volume_of(device)[0]
+            name = parse_lvm_path(device)[0]
             if name and name not in groups and not any(  # a disk in two lines is told
                     device in other for _, number, told in lines if number != line for other in told):
                 yield diagnostic_at(file.at_word(line, word), message=f"{device} is mounted, and this line has no "

@@ -13,7 +13,7 @@ from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_REJOIN, RULES, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.convert.keepalivedtext import INCLUDES
 from fenceline.config.convert.proxychecks import is_web

@@ -10,8 +10,8 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOI
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.placement import colocated_services
 from fenceline.config.convert.cib import until_restart
-from fenceline.config.convert.cibvalues import INFINITY, is_true, points
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.xml_tree import Element, parse_xml
 
 
 def _is_over(constraint: Element) -> bool:
@@ -33,7 +33,7 @@ def bans(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if not name.startswith(("cli-ban-", "cli-prefer-", "cli-standby-")):
             continue
         where = one.get("node") or next((part.get("value") for part in one.walk() if part.tag == "expression"), "?")
-        is_banned = any(points(part.get("score", "0")) < 0 for part in (one, *one.all("rule")))
+        is_banned = any(score_or_zero(part.get("score", "0")) < 0 for part in (one, *one.all("rule")))
         text = (f"{where} may never run {one.get('rsc')}" if is_banned or name.startswith("cli-ban-") else
                 f"{one.get('rsc')} always goes back to {where}")
         if _is_over(one):
@@ -62,7 +62,7 @@ def never_stays(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     places: dict[str, list[str]] = {}
     for one in config.cib.resources if config.cib else ():
         value, place = one.meta.get("resource-stickiness", ("", ""))
-        if points(value) < 0:
+        if score_or_zero(value) < 0:
             places.setdefault(place, []).append(one.id)
     for place, names in places.items():
         yield diagnostic_at(place, message=f"resource-stickiness is less than 0 ({', '.join(names)}): it leaves the node where it is "
@@ -75,9 +75,9 @@ def goes_home(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cib = config.cib
     for told in cib.constraints("rsc_location"):
         mine = [one for name in cib.location_targets(told) for one in cib.primitives_in.get(name, ())]
-        stays = [one for one in mine if points(one.meta.get("resource-stickiness", ("", ""))[0]) > 0]
-        sticky = sum(points(one.meta["resource-stickiness"][0]) for one in stays)
-        score = points(told.get("score"))
+        stays = [one for one in mine if score_or_zero(one.meta.get("resource-stickiness", ("", ""))[0]) > 0]
+        sticky = sum(score_or_zero(one.meta["resource-stickiness"][0]) for one in stays)
+        score = score_or_zero(told.get("score"))
         # each has 1 where nobody said anything: pcs gives it to every new cluster
         is_firm = score >= INFINITY or score > sticky > len(stays)
         if stays and is_firm and told.get("node") and not told.get("id").startswith("cli-"):
@@ -92,7 +92,7 @@ def balanced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several services that nothing keeps where they are: they are dealt out anew when a node returns."""
     cib = config.cib
     placed = {name for one in cib.constraints("rsc_location") for name in cib.location_targets(one)}
-    kept = {one.top_level_id for one in cib.resources if points(one.meta.get("resource-stickiness", ("0", ""))[0])}
+    kept = {one.top_level_id for one in cib.resources if score_or_zero(one.meta.get("resource-stickiness", ("0", ""))[0])}
     free = [parts for unit, parts in colocated_services(cib).items() if unit not in cib.clones.keys() | cib.constrained_ids | kept
             and not placed & {unit, *(one.id for one in parts)}]
     if len(free) > 1 and len(config.members) > 1:

@@ -10,7 +10,7 @@ from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_ta
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.fencelevels import devices_in
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 
 
 def targets_of(cib: Cib, members: list[str], level: Element) -> tuple[str, list[str], list[str]]:

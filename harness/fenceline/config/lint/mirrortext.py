@@ -9,7 +9,7 @@ from itertools import combinations
 from fenceline.config.source.cib_view import short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of
 from fenceline.config.convert.drbd import devices_of
 from fenceline.config.lint.addresses import floating_anywhere

@@ -10,8 +10,8 @@ from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, RULES, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.advised import ADVISED
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.agent_defaults import ADVISED_TIMEOUTS_S
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.checks import DAEMONS
 from fenceline.config.lint.devices import BMCS
 from fenceline.config.lint.needs import mount_point
@@ -21,7 +21,7 @@ from fenceline.config.lint.storage import mounted_folders
 _UNITS = {*DAEMONS, *KNOWN_PORTS, "libvirtd", "smbd", "nmbd", "ctdb", "rpcbind", "chronyd", "iscsid", "multipathd",
           # a letter away from others, and there all the same
           "nfs-server", "chrony", "iscsi", "varnish"}
-_AGENTS = {name.rpartition(":")[2] for name in ADVISED}
+_AGENTS = {name.rpartition(":")[2] for name in ADVISED_TIMEOUTS_S}
 #: {a class of agents: those that are known}
 _KNOWN = {"stonith": {*BMCS, "fence_apc", "fence_apc_snmp", "fence_vmware_soap", "fence_vmware_rest", "fence_scsi",
                       "fence_mpath", "fence_virsh", "fence_xvm", "fence_sbd", "fence_kdump", "fence_zvm", "fence_rsb"},
@@ -57,7 +57,7 @@ def numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for word, (value, place) in settings.items()}
     for place, (word, value) in told.items():
         if value and ((word in _NUMBERS and not _SCORE.fullmatch(value))
-                      or (word in _TIMES and seconds(value) is None and not re.fullmatch(r"-\d+\w*|P.*", value))):
+                      or (word in _TIMES and parse_seconds(value) is None and not re.fullmatch(r"-\d+\w*|P.*", value))):
             yield diagnostic_at(place, message=f"{word} is {value}, which is no {'time' if word in _TIMES else 'number'}: it is "
                                  "ignored")
     for one in cib.constraints("rsc_location", "rsc_colocation", "rsc_order"):

@@ -9,7 +9,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, di
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
-from fenceline.config.convert.volumes import volume_of
+from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.paths import data_directories, is_under
 from fenceline.config.lint.storage import mounts
 
@@ -20,7 +20,7 @@ _MADE = re.compile(r"[^#]*\bmkfs(?:\.(\w+)|\s+(?:-t|--type)[ =]?(\w+))\s(?:[^;&|
 
 def _plain(device: str) -> str:
     """/dev/GROUP/VOLUME, also where that is said by the mapper's name."""
-    group, volume = volume_of(device)
+    group, volume = parse_lvm_path(device)
     return f"/dev/{group}/{volume}" if group else device
 
 

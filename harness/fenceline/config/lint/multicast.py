@@ -10,7 +10,7 @@ from itertools import combinations
 from fenceline.config.source.cib_view import natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 
 #: Name prefixes of cloud agents, such as awsvip and fence_gce.
 _CLOUD_AGENT = re.compile(r"(fence_)?(aws|azure|gce|gcp|aliyun|ec2)")

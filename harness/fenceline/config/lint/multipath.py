@@ -10,7 +10,7 @@ from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.convert.blocks import Directive, parse_blocks
+from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.lint.storage import mounts
 from fenceline.core.errors import FencelineError
 

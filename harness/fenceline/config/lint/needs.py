@@ -13,8 +13,8 @@ from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import INFINITY, points
-from fenceline.config.convert.volumes import volume_of
+from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.lvm_paths import parse_lvm_path
 
 #: Agents that need no file system, or that only help to provide one.
 HELPER_AGENTS = ("IPaddr2", "IPaddr", "IPsrcaddr", "IPv6addr", "MailTo", "portblock", "SendArp", "VIPArip", "Delay",
@@ -77,7 +77,7 @@ def _device_providers(cib: Cib, consumer: Primitive) -> list[Primitive]:
         resource.value("md_dev"), resource.value("raiddev"), f"/dev/mapper/{resource.value('crypt_dev')}")]
     if providers:
         return providers[:1]
-    group, volume = volume_of(device)
+    group, volume = parse_lvm_path(device)
     groups = [resource for resource in cib.resources if group and resource.type in ("LVM", "LVM-activate")
               and group == (resource.value("vgname") or resource.value("volgrpname"))]
     volumes = [resource for resource in groups if resource.value("lvname") == volume]
@@ -99,7 +99,7 @@ def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
     """
     edges: dict[str, set[str]] = {}
     for constraint in cib.constraints(tag):
-        if tag == "rsc_colocation" and points(constraint.get("score", "INFINITY")) <= 0:
+        if tag == "rsc_colocation" and score_or_zero(constraint.get("score", "INFINITY")) <= 0:
             continue
         if tag == "rsc_order" and (constraint.get("kind", "Mandatory").lower() != "mandatory"
                                    or constraint.get("score", "INFINITY") == "0"):
@@ -223,16 +223,16 @@ def colocation_not_mandatory(config: SourceConfig, _budget: float) -> Iterator[D
     cib = config.cib
     required = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     drbd_units = {resource.top_level_id for resource in cib.resources if resource.agent == "ocf:linbit:drbd"}
-    mandatory = {pair for colocation in cib.constraints("rsc_colocation") if points(colocation.get("score", "INFINITY")) >= INFINITY
+    mandatory = {pair for colocation in cib.constraints("rsc_colocation") if score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
             for pair in cib.dependencies(colocation)}
     for colocation in cib.constraints("rsc_colocation"):
-        score = points(colocation.get("score", "INFINITY"))
+        score = score_or_zero(colocation.get("score", "INFINITY"))
         for pair in cib.dependencies(colocation):
             if 0 < score < INFINITY and (pair in required or pair[1] in drbd_units) and pair not in mandatory:
                 yield diagnostic_at(cib.at(colocation), message=f"{pair[0]} needs {pair[1]}, but the colocation has the score {score}: a higher score can place it on a node without its disk")
                 continue
             members = cib.primitives_in.get(pair[0], ())
-            stickiness = sum(points(resource.meta.get("resource-stickiness", ("0", ""))[0]) for resource in members)
+            stickiness = sum(score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0]) for resource in members)
             if 0 < score < INFINITY and score <= stickiness and pair not in mandatory and pair[0] not in cib.clones and any(
                     resource.type in ADDRESS_AGENTS for resource in members) and colocation.get("with-rsc-role").lower() in (
                         "master", "promoted"):

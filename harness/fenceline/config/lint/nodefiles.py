@@ -9,7 +9,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, di
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
-from fenceline.config.convert.cibvalues import FALSE, seconds
+from fenceline.config.formats.cib.values import FALSE, parse_seconds
 from fenceline.config.lint.addresses import floating_anywhere
 
 _DEFAULT_GRACE_S = 90.0  # how long an NFS server waits for clients to reclaim their state
@@ -102,7 +102,7 @@ def nfs_waits(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for file in config.service_files:
         settings = read_ini(file).options
         value, location = settings.get(("nfsd", "grace-time"), ("", ""))
-        if (seconds(value) or 0.0) > _DEFAULT_GRACE_S:
+        if (parse_seconds(value) or 0.0) > _DEFAULT_GRACE_S:
             yield diagnostic_at(location, message=f"grace-time is {value} s: clients cannot open or lock files for that long after a failover. The default is {_DEFAULT_GRACE_S:g} s")
         disabled_versions = {key.removeprefix("vers"): setting_location for (section, key), (value, setting_location) in settings.items()
                if section == "nfsd" and re.match(r"vers[\d.]+$", key)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig, nodes_of
-from fenceline.config.convert.cibvalues import is_true
+from fenceline.config.formats.cib.values import is_true
 
 
 @rule("lvm-settings", "lvm.conf(5): system_id_source, use_lvmlockd; ocf_heartbeat_LVM-activate(7)", SHOWN_BY_POWER_LOSS)

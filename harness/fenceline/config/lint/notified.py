@@ -8,8 +8,8 @@ from pathlib import PurePosixPath
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.blocks import Directive
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.keepalived import instances, script_of
 
 _ACTIVE = re.compile(r"(?<![a-z])(?:master|primary|active)(?![a-z])", re.IGNORECASE)
@@ -68,7 +68,7 @@ def check_never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                    for real in server.all("real_server") for check in real.all("MISC_CHECK")]
         for block, command_keyword, timeout_keyword in checks:
             command_line, timeout = block.last(command_keyword), block.last(timeout_keyword)
-            if command_line is None or timeout is None or not (timeout_s := seconds(timeout.value)):
+            if command_line is None or timeout is None or not (timeout_s := parse_seconds(timeout.value)):
                 continue
             script = script_of(config, command_line.value)
             duration_s = _minimum_duration_s(script.source.text if script else command_line.value)

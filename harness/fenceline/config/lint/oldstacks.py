@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_COLD_START, SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import LineFile
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.convert.fencedevices import TOYS
 from fenceline.config.convert.heartbeat import TIMES
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.devices import is_pdu
 from fenceline.config.lint.haresources import misspelt
 
@@ -24,7 +24,7 @@ _IMPLAUSIBLE_DEADTIME_S = 600.0  # a value this large was meant as milliseconds
 def _time_setting(settings: LineFile, directive: str) -> tuple[float, str] | None:
     """Return (seconds, location) of a time directive in ha.cf, or None if it is missing or invalid."""
     entries = settings.all(directive)
-    value = seconds(entries[-1][1][0]) if entries and entries[-1][1] else None
+    value = parse_seconds(entries[-1][1][0]) if entries and entries[-1][1] else None
     return (value, settings.at(entries[-1][0])) if value is not None else None
 
 
@@ -52,7 +52,7 @@ def haresources_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 def _normalized(tokens: tuple[str, ...]) -> tuple[str, ...]:
     """Return the tokens of a line with times in seconds, and with ``IPaddr::`` before each bare address."""
-    if tokens[0].lower() in TIMES and len(tokens) > 1 and (time_s := seconds(tokens[1])) is not None:
+    if tokens[0].lower() in TIMES and len(tokens) > 1 and (time_s := parse_seconds(tokens[1])) is not None:
         return tokens[0].lower(), f"{time_s:g}"
     return tuple(re.sub(r"^(?=\d+\.\d+\.\d+\.\d+(/|$))", "IPaddr::", token) if index else token
                  for index, token in enumerate(tokens))
@@ -255,8 +255,8 @@ def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         unit_delays = {element.get("name"): element.get("delay") for element in devices if element.tag == "fencedevice"}
         # Only the first device of each node takes part in the fence race.
         first_devices = [next((element for element in node.walk() if element.tag == "device" and element in devices), None) for node in members]
-        delays_s = [seconds(element.get("delay") or unit_delays.get(element.get("name"), "")) or 0 for element in first_devices if element is not None]
-        if not any((seconds(element.get("delay")) or 0) > 0 for element in root.walk()):
+        delays_s = [parse_seconds(element.get("delay") or unit_delays.get(element.get("name"), "")) or 0 for element in first_devices if element is not None]
+        if not any((parse_seconds(element.get("delay")) or 0) > 0 for element in root.walk()):
             yield diagnostic_at(*(source.at(element.line) for element in devices if element.tag == "device"),
                      message="neither node's fence device has a delay: when the nodes lose contact, they fence each other")
         elif len(delays_s) == 2 and delays_s[0] == delays_s[1] > 0:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import INFINITY, is_true, points
+from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.lint.bonds import ANY_ROLE, is_local, is_storage
 from fenceline.config.lint.needs import dependencies
 
@@ -44,7 +44,7 @@ def apart_from_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagno
     cib = config.cib
     needed = _unit_dependencies(config)
     for colocation in cib.constraints("rsc_colocation"):
-        if points(colocation.get("score", "INFINITY")) < 0 and colocation.get("with-rsc-role").lower() not in (
+        if score_or_zero(colocation.get("score", "INFINITY")) < 0 and colocation.get("with-rsc-role").lower() not in (
                 "slave", "unpromoted"):
             for unit, other_unit in cib.dependencies(colocation):
                 if {(unit, other_unit), (other_unit, unit)} & needed:
@@ -59,7 +59,7 @@ def colocation_other_way(config: SourceConfig, _budget: float) -> Iterator[Diagn
     for colocation in cib.constraints("rsc_colocation"):
         unit, with_unit = cib.top_level_id_of(colocation.get("rsc")), cib.top_level_id_of(colocation.get("with-rsc"))
         if (colocation.get("rsc-role").lower() in ("master", "promoted") and cib.is_promotable(unit) and with_unit in cib.primitives_in
-                and with_unit not in cib.clones and points(colocation.get("score", "INFINITY")) >= INFINITY
+                and with_unit not in cib.clones and score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
                 # All conntrackd instances know the same connections, so its promoted role may follow the VIP.
                 and (with_unit, unit) not in pairs and not any(resource.type == "conntrackd" for resource in cib.primitives_in[unit])):
             yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} is promoted where {with_unit} runs, instead of the other way round: {with_unit} is placed first, whether or not the data on that node is up to date")
@@ -70,7 +70,7 @@ def clone_follows_one(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     """A clone is colocated with a single resource, so only one instance of the clone runs."""
     cib = config.cib
     for colocation in cib.constraints("rsc_colocation"):
-        is_mandatory = points(colocation.get("score", "INFINITY")) >= INFINITY and colocation.get("rsc-role").lower() in ANY_ROLE
+        is_mandatory = score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY and colocation.get("rsc-role").lower() in ANY_ROLE
         for unit, with_unit in cib.dependencies(colocation) if is_mandatory else ():
             if unit in cib.clones and with_unit in cib.primitives_in.keys() - cib.clones.keys() and cib.meta_of(
                     cib.clones[unit]).get("clone-max", ("", ""))[0] != "1":
@@ -113,7 +113,7 @@ def order_of_no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 def order_against_colocation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system or other local resource starts after a resource that is colocated with it."""
     cib = config.cib
-    colocated = {pair for colocation in cib.constraints("rsc_colocation") if points(colocation.get("score", "INFINITY")) > 0
+    colocated = {pair for colocation in cib.constraints("rsc_colocation") if score_or_zero(colocation.get("score", "INFINITY")) > 0
               for pair in cib.dependencies(colocation)}
     needed = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     for order in cib.constraints("rsc_order"):

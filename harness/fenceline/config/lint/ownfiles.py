@@ -16,7 +16,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.config.lint.addresses import own_addresses
 
 _MYSQL_SECTION = re.compile(r"mysqld?|mariadbd?|server|(mysqld|mariadb)-[\d.]+")

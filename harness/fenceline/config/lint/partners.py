@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import is_true, points
+from fenceline.config.formats.cib.values import is_true, score_or_zero
 from fenceline.config.lint.addresses import beside, network, own_addresses
 
 
@@ -132,6 +132,6 @@ def ers_beside_ascs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         if re.search(r"_ERS\d\d_", resource.value("InstanceName")) and not is_true(resource.parameters, "IS_ERS", False):
             yield diagnostic_at(resource.location, message=f"{resource.id} is an enqueue replication server, but IS_ERS is not set: the central services cannot take over its locks")
     for colocation in cib.constraints("rsc_colocation"):
-        if points(colocation.get("score", "INFINITY")) > 0 and any(
+        if score_or_zero(colocation.get("score", "INFINITY")) > 0 and any(
                 {unit, with_unit} & ers_units and {unit, with_unit} & other_units for unit, with_unit in cib.dependencies(colocation)):
             yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: the enqueue replication server is colocated with the enqueue server: when that node is lost, all locks are lost")

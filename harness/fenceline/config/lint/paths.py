@@ -11,8 +11,8 @@ from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import INFINITY, points
-from fenceline.config.convert.volumes import volume_of
+from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.addresses import DATABASES, beside, floating, listens_on
 from fenceline.config.lint.needs import HELPER_AGENTS, mount_point, dependencies, is_constrained_to
 
@@ -169,7 +169,7 @@ def listens_at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
     """Return whether two resources may run on the same node, because no mandatory anti-colocation separates them."""
     return not any({first.top_level_id, second.top_level_id} == set(pair) for colocation in cib.constraints("rsc_colocation")
-                   if points(colocation.get("score", "INFINITY")) <= -INFINITY for pair in cib.dependencies(colocation))
+                   if score_or_zero(colocation.get("score", "INFINITY")) <= -INFINITY for pair in cib.dependencies(colocation))
 
 
 @cib_rule("lock-not-shared", "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
@@ -208,7 +208,7 @@ def folder_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 def _volume(resource: Primitive) -> tuple[str, str]:
     """Return (volume group, volume) of the device that a resource mounts or exports, or ("", "") if it is not LVM."""
-    return volume_of(resource.value("device") or resource.value("path"))
+    return parse_lvm_path(resource.value("device") or resource.value("path"))
 
 
 @cib_rule("volume-not-active", "ocf_heartbeat_LVM-activate(7): vgname, lvname", SHOWN_BY_POWER_LOSS)

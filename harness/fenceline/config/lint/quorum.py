@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 from fenceline.config.source.line_files import LocatedValue
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pcs import read_pcs
 from fenceline.config.lint.spelling import VALUES, misspelt

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 from fenceline.config.lint.checks import ADDRESS
 

@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import is_true
+from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.addresses import floating, network, own_addresses
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.storage import mounted_folders

@@ -10,8 +10,8 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_REJOIN, SHOWN_BY_STANDBY, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.custom_agents import minimum_timeout_s
-from fenceline.config.convert.advised import advised, looked_after
-from fenceline.config.convert.cibvalues import is_true, points, seconds
+from fenceline.config.formats.cib.agent_defaults import advised_timeout_s, advised_monitor_intervals
+from fenceline.config.formats.cib.values import is_true, score_or_zero, parse_seconds
 from fenceline.config.lint.spelling import misspelt
 
 #: A threshold as large as that is never reached: it is none.
@@ -53,7 +53,7 @@ def promoted(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told = [op for op in one.ops("monitor") if op.interval > 0]
         mine = [op for op in told if op.role.lower() in ("master", "promoted")]
         others = [op.interval for op in told if op not in mine]
-        if config.cib.by_pcs and advised(one.agent, "monitor") is None and [
+        if config.cib.by_pcs and advised_timeout_s(one.agent, "monitor") is None and [
                 (op.interval, op.timeout) for op in told] in ([(10, 20)], [(60, 20)]):
             continue  # nobody wrote it: pcs adds it where it does not know the agent; theirs takes what the agent says
         if told and not mine:
@@ -70,7 +70,7 @@ def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A monitor that comes later than the service may be away."""
     for one in _resources(config):
         told = [op for op in one.ops("monitor") if op.interval > 0 and one.type not in _HELPERS]
-        seldom = max(looked_after(one.kind, one.type).values())  # its agent's own advice is enough
+        seldom = max(advised_monitor_intervals(one.kind, one.type).values())  # its agent's own advice is enough
         if told and min(op.interval for op in told) > max(budget, LONG_MONITOR_INTERVALS_S.get(one.agent, seldom)):
             op = min(told, key=lambda op: op.interval)
             yield diagnostic_at(op.location, message=f"{one.id}: monitor every {op.interval:g} s, budget {budget:g} s: its death is "
@@ -121,7 +121,7 @@ def short_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def missing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """No start or stop is said, and the default is less than the agent advises."""
     told, place = config.cib.op_defaults.get("timeout", ("20", "")) if config.cib else ("20", "")
-    usual = seconds(told) or 20.0
+    usual = parse_seconds(told) or 20.0
     found: list[tuple[str, str]] = []
     for one in _resources(config):
         if config.cib.by_pcs:
@@ -146,7 +146,7 @@ def threshold(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for one in _resources(config):
         value, place = one.meta.get("migration-threshold", ("", ""))
         expiry = one.meta.get("failure-timeout", ("0", ""))[0].strip("0smhin ")
-        if 0 < points(value) < _NEVER and not expiry and "failure-timeout" not in misspelt(config):
+        if 0 < score_or_zero(value) < _NEVER and not expiry and "failure-timeout" not in misspelt(config):
             places.setdefault(place, []).append(one.id)
     for place, names in places.items():
         yield diagnostic_at(place, message=f"migration-threshold without failure-timeout ({', '.join(names)}): failures are counted "
@@ -162,7 +162,7 @@ def never_reached(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         limit, _ = one.meta.get("migration-threshold", ("", ""))
         value, place = one.meta.get("failure-timeout", ("", ""))
         every = min((op.interval for op in one.ops("monitor") if op.interval > 0), default=0.0)
-        if 1 < points(limit) < _NEVER and 0 < (seconds(value) or 0.0) <= every:
+        if 1 < score_or_zero(limit) < _NEVER and 0 < (parse_seconds(value) or 0.0) <= every:
             places.setdefault(place, []).append(f"{one.id} (monitor every {every:g} s)")
     for place, names in places.items():
         yield diagnostic_at(place, message=f"failure-timeout is not longer than the monitor's interval of {', '.join(names)}: each "
@@ -175,7 +175,7 @@ def late(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """A monitor that waits after the start."""
     for one in _resources(config):
         for op in (op for block in one.element.all("operations") for op in block.all("op")):
-            wait = seconds(op.get("start-delay")) or 0.0
+            wait = parse_seconds(op.get("start-delay")) or 0.0
             if op.get("name") == "monitor" and wait > max(budget, 120.0) and one.type not in _HELPERS:
                 yield diagnostic_at(config.cib.at(op), message=f"{one.id}: start-delay of {wait:g} s: so long after each start no "
                                                    "monitor runs")
@@ -196,7 +196,7 @@ def tried_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     told = config.option("start-failure-is-fatal")
     if told is None or config.cib.is_on("start-failure-is-fatal", True):
         return
-    names = [one.id for one in _resources(config) if not 0 < points(one.meta.get(
+    names = [one.id for one in _resources(config) if not 0 < score_or_zero(one.meta.get(
         "migration-threshold", ("0", ""))[0]) < _NEVER and one.id not in sum(never.values(), [])]
     if names:
         yield diagnostic_at(told.location, message=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: "

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_COLD_START, SHOWN_BY_KILL,
 from fenceline.config.source.haresources_cib import with_haresources_cib
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.devices import BMCS, is_pdu
 
 _LONGEST = 15  # characters of a cluster's name

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, network, own_addresses
 from fenceline.config.lint.keepalived import instances

@@ -10,8 +10,8 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE,
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import IniFile, read_ini
-from fenceline.config.convert.cibvalues import is_true
-from fenceline.config.convert.names import is_address
+from fenceline.config.formats.cib.values import is_true
+from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 from fenceline.config.lint.paths import is_under
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.fence_devices import is_sbd
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.values import parse_seconds
 
 _PILL = "all networks of the active node are cut, those to its disks too"
 _HASTY = 3.0  # s; 5 is usual
@@ -37,7 +37,7 @@ def hasty(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if not told and config.sbd_settings:
         told = [(words[0], config.sbd_settings.at(line)) for line, words in config.sbd_settings.all(
             "sbd_watchdog_timeout") if words]
-    short = [(value, place) for value, place in told if 0 < (seconds(value) or 0.0) < _HASTY]
+    short = [(value, place) for value, place in told if 0 < (parse_seconds(value) or 0.0) < _HASTY]
     if short:
         yield diagnostic_at(*(place for _, place in short), message=f"the watchdog fires after {short[0][0]} s: a node whose disk is "
                                                       "late for as long resets itself")
@@ -75,9 +75,9 @@ def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def diskless(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Without a disk a lost node is taken for reset after a time that must be longer than its watchdog's."""
     told, settings = config.option("stonith-watchdog-timeout"), config.sbd_settings
-    wait = (seconds(told.value) if told else None) or 0.0
+    wait = (parse_seconds(told.value) if told else None) or 0.0
     lines = settings.all("sbd_watchdog_timeout") if settings else []
-    watchdog = (seconds(lines[-1][1][0]) if lines and lines[-1][1] else None) or 5.0
+    watchdog = (parse_seconds(lines[-1][1][0]) if lines and lines[-1][1] else None) or 5.0
     if settings is None or any(settings.all("sbd_device")) or config.cib.devices:
         return
     device = config.corosync.last("quorum", "device", "sync_timeout") if config.corosync else None

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import is_true, points
+from fenceline.config.formats.cib.values import is_true, score_or_zero
 
 
 @cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", SHOWN_BY_MOVE)
@@ -20,6 +20,6 @@ def binds_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 {"it": (sets[0].get("sequential"), "")}, "it", True):
             continue
         what = ("each may start before the others" if one.tag == "rsc_order" else "they may be on different nodes"
-                if points(one.get("score", "0")) > 0 else "they may be on one node")
+                if score_or_zero(one.get("score", "0")) > 0 else "they may be on one node")
         yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: {' and '.join(names)} are in a set that is not sequential (crm: "
                                    f"in brackets), and there is no other: that binds none of them, and {what}")

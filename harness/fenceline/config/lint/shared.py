@@ -10,8 +10,8 @@ from fenceline.config.source.cib_view import Cib, Primitive, short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.source.placement import allowed_nodes, is_leftover, nothing_may_run
-from fenceline.config.convert.cibvalues import INFINITY, is_true, points
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.bonds import is_storage
 from fenceline.config.lint.storage import mirrors
 
@@ -26,7 +26,7 @@ def _may_part(cib: Cib, one: Primitive, other: Primitive) -> bool:
     if one.top_level_id == other.top_level_id:
         return one.clone is not None
     return not any({one.top_level_id, other.top_level_id} == set(pair) for told in cib.constraints("rsc_colocation")
-                   if points(told.get("score", "INFINITY")) >= INFINITY for pair in cib.dependencies(told))
+                   if score_or_zero(told.get("score", "INFINITY")) >= INFINITY for pair in cib.dependencies(told))
 
 
 @cib_rule("disk-mounted-twice", "mount(8); Red Hat, Configuring GFS2: a local file system is mounted by one node",
@@ -191,7 +191,7 @@ def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if not any(its != node and agents == {one.agent for one in cib.primitives_in[other]}
                    for other, (its, _) in alone.items()):
             how = "be promoted to run" if unit in cib.clones else "run"
-            mild = next((one.get("score") for one in told if -INFINITY < points(one.get("score", "0")) < 0), "")
+            mild = next((one.get("score") for one in told if -INFINITY < score_or_zero(one.get("score", "0")) < 0), "")
             why = f": any score below 0 keeps it away, {mild} too" if mild else ""
             yield diagnostic_at(*(cib.at(one) for one in told), message=f"only {node} may {how} {unit}{why}: when it is lost, {unit} "
                                                           "serves nowhere")
@@ -199,7 +199,7 @@ def no_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 def _keeps_off(location: Element) -> bool:
     """Whether a location is against its node."""
-    return any(points(one.get("score", "0")) < 0 for one in (location, *location.all("rule")))
+    return any(score_or_zero(one.get("score", "0")) < 0 for one in (location, *location.all("rule")))
 
 
 @cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once a node", SHOWN_BY_MOVE)
@@ -211,7 +211,7 @@ def unit_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             continue
         first = seen.setdefault(one.type.removesuffix(".service"), one)
         apart_ = any({one.top_level_id, first.top_level_id} == set(pair) for told in config.cib.constraints("rsc_colocation")
-                     if points(told.get("score", "INFINITY")) <= -INFINITY for pair in config.cib.dependencies(told))
+                     if score_or_zero(told.get("score", "INFINITY")) <= -INFINITY for pair in config.cib.dependencies(told))
         if first is not one and not apart_:
             yield diagnostic_at(one.location, first.location, message=f"{one.id} and {first.id} are the same unit {one.type}: where both "
                                                   "are on one node, to stop one of them stops the other")

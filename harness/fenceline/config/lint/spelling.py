@@ -10,7 +10,7 @@ from fenceline.config.source.agent_parameters import PARAMETERS
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import BOOLEANS, Settings
+from fenceline.config.formats.cib.values import BOOLEANS, Settings
 from fenceline.model.pacemakerwords import META, PROPERTIES, SAID_BY
 
 #: {what knows them: the words}

@@ -11,7 +11,7 @@ from fenceline.config.source.cib_view import short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.drbd import devices_of
 from fenceline.config.lint.addresses import floating_anywhere
 from fenceline.config.lint.haresources import misspelt

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagn
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import LocatedValue
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.values import parse_seconds
 
 _SITES = "the ticket goes to the other site (which is not here)"
 
@@ -101,7 +101,7 @@ _USUAL = {"expire": "600", "timeout": "5", "retries": "10", "renewal-freq": ""}
 
 def _renewed(told: Mapping[str, str]) -> tuple[float, float]:
     """(how long a renewal is tried, after which time it begins) in s."""
-    expire, wait, again, renewal = (seconds(told[word]) or 0.0 for word in ("expire", "timeout", "retries",
+    expire, wait, again, renewal = (parse_seconds(told[word]) or 0.0 for word in ("expire", "timeout", "retries",
                                                                             "renewal-freq"))
     return wait * (again + 1), renewal or expire / 2
 
@@ -114,7 +114,7 @@ def times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for name, told in tickets.items():
             values = {word: told[word].value if word in told else usual for word, usual in _USUAL.items()}
             tries, renewal = _renewed(values)
-            expire = seconds(values["expire"]) or 0.0
+            expire = parse_seconds(values["expire"]) or 0.0
             if renewal >= expire > 0:
                 yield diagnostic_at(told.get("renewal-freq", told["ticket"]).location,
                          message=f"{name}: it runs out after {expire:g} s, and is renewed after {renewal:g} s: it is lost "
@@ -182,7 +182,7 @@ def acquire(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     needs, how = typical_fencing_s(config)
     for _, _, tickets in booth_files(config):
         for name, told in tickets.items():
-            wait = seconds(told["acquire-after"].value if "acquire-after" in told else "0") or 0.0
+            wait = parse_seconds(told["acquire-after"].value if "acquire-after" in told else "0") or 0.0
             if not wait:
                 yield diagnostic_at(told.get("acquire-after", told["ticket"]).location, is_note=True,
                          message=f"{name}: without acquire-after the other site starts the service as soon as the ticket "

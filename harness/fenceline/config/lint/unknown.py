@@ -13,8 +13,8 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_STAND
 from fenceline.config.source.input_files import SERVICE_FILE, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
-from fenceline.config.convert.names import is_address
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.names import is_address
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import ipv4_network
 from fenceline.config.lint.spelling import misspelt
 from fenceline.config.lint.storage import mounts

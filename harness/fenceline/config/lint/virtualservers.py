@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 
 #: Words of a virtual server that are the same on both directors, and how else they may be called.
 _ALIKE = {"sorry_server": (), "persistence_timeout": (), "lb_algo": ("lvs_sched",), "quorum": ()}

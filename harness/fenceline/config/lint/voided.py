@@ -9,7 +9,7 @@ from fenceline.config.source.agent_catalog import GUEST_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.custom_agents import minimum_timeout_s
-from fenceline.config.convert.cibvalues import is_true, seconds
+from fenceline.config.formats.cib.values import is_true, parse_seconds
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
 from fenceline.config.lint.storage import mirrors
 
@@ -92,7 +92,7 @@ def cut_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that leaves before what it runs has stopped."""
     told = config.option("shutdown-escalation")
     slow = max(((op.timeout, one.id) for one in config.cib.resources for op in one.ops("stop")), default=(0.0, ""))
-    if told is not None and 0 < (seconds(told.value) or 0.0) < slow[0]:
+    if told is not None and 0 < (parse_seconds(told.value) or 0.0) < slow[0]:
         yield diagnostic_at(told.location, message=f"shutdown-escalation is {told.value}, and {slow[1]} may take {slow[0]:g} s to stop: "
                                   "Pacemaker ends on that node before, and leaves it running")
 
@@ -143,7 +143,7 @@ def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(one.at(told), message="no_accept: whatever clients send to the addresses is dropped, but for who "
                                             "has priority 255")
             for told in block.all("advert_int"):
-                if (every := seconds(told.value) or 0.0) >= _SELDOM:
+                if (every := parse_seconds(told.value) or 0.0) >= _SELDOM:
                     yield diagnostic_at(one.at(told), message=f"advert_int {told.value}: a director that is lost is missed after "
                                                 f"three of them, {3 * every:g} s")
         for told in (told for block in one.root.all("vrrp_script") for told in block.all("script")):

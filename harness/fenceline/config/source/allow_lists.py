@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 _NAME = r"[A-Za-z0-9_][A-Za-z0-9_.@+-]{0,127}"

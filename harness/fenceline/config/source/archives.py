@@ -19,8 +19,8 @@ from functools import partial
 from pathlib import Path, PurePosixPath
 from typing import IO
 
-from fenceline.config.convert.limits import MAX_FILE_BYTES, MIB, Allowance, InputLimitError
-from fenceline.config.convert.source import WIDE, Source, source_of
+from fenceline.config.formats.limits import MAX_FILE_BYTES, MIB, Allowance, InputLimitError
+from fenceline.config.formats.source import UTF16_BOMS, Source, decode_source
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import one_line
 from fenceline.core.paths import UnsafePathError, confined
@@ -212,7 +212,7 @@ class _Reader:
                 self._kept.spend(len(raw), name)
                 file = io.BytesIO(raw)
             yield from self._read_archive(name, file, depth + 1)
-        elif (b"\0" in head and head[:2] not in WIDE) or head.startswith(b"%PDF"):
+        elif (b"\0" in head and head[:2] not in UTF16_BOMS) or head.startswith(b"%PDF"):
             yield NoText(name, "")
         else:
             raw = head + file.read(MAX_FILE_BYTES)
@@ -222,7 +222,7 @@ class _Reader:
                 yield from self._decode(name, raw)
 
     def _decode(self, name: str, raw: bytes) -> Iterator[Source]:
-        source = source_of(one_line(name), raw)
+        source = decode_source(one_line(name), raw)
         self._kept.spend(len(raw), source.name)
         for index, part in enumerate(_split_source(source)):
             self._files.spend(min(index, 1), source.name)

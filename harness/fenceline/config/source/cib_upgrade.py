@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.xml_tree import Element
 
 #: Properties that are defaults of resources and operations now: {name: (section, name there)}.
 _MOVED = {"default-action-timeout": ("op_defaults", "timeout"),

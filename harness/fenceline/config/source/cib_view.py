@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
-from fenceline.config.convert.cibvalues import FALSE, TRUE, Settings, is_true, resolve, seconds, settings
+from fenceline.config.formats.cib.values import FALSE, TRUE, Settings, is_true, resolve_references, parse_seconds, read_settings
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
 
 _CLONES = ("clone", "master")
 #: Pacemaker's own time for an operation that says none (s).
@@ -124,7 +124,7 @@ class Cib:
         self.obsolete_properties = upgrade_to_pacemaker_2(self.as_written)
         self._draft = Draft("x", "x")  # takes notes that nobody reads: the topology's importer makes them again
         self.root = deep_copy(self.as_written)
-        resolve(self._draft, source, self.root)
+        resolve_references(self._draft, source, self.root)
         _correct_misspelled_references(self.root)
 
     def at(self, element: Element) -> str:
@@ -136,7 +136,7 @@ class Cib:
 
     def settings(self, element: Element, tag: str) -> Settings:
         """What the sets ``tag`` in ``element`` come to."""
-        return settings(self._draft, self.source, element, tag)
+        return read_settings(self._draft, self.source, element, tag)
 
     @functools.cached_property
     def properties(self) -> Settings:
@@ -156,7 +156,7 @@ class Cib:
     def has_watchdog(self) -> bool:
         """Whether SBD runs: it sets have-watchdog itself, which a text that was written by hand does not have."""
         wait = self.properties.get("stonith-watchdog-timeout", ("", ""))[0]
-        return self.is_on("have-watchdog", (seconds(wait) or 0.0) != 0.0)
+        return self.is_on("have-watchdog", (parse_seconds(wait) or 0.0) != 0.0)
 
     @functools.cached_property
     def defaults(self) -> Settings:
@@ -305,16 +305,16 @@ class Cib:
                          tuple(self._operations(one)), above, one)
 
     def _operations(self, one: Element) -> Iterator[Operation]:
-        usual = seconds(self.op_defaults.get("timeout", ("", ""))[0])
+        usual = parse_seconds(self.op_defaults.get("timeout", ("", ""))[0])
         for op in (op for block in one.all("operations") for op in block.all("op")):
             if op.get("enabled").lower() in FALSE:
                 continue
             own = {**{name: value for name, (value, _) in self.settings(op, "meta_attributes").items()},
                    **op.attributes}
-            timeout = seconds(own.get("timeout", ""))
+            timeout = parse_seconds(own.get("timeout", ""))
             fails, fails_at = self.op_defaults.get("on-fail", ("", "")) if "on-fail" not in own else (
                 own["on-fail"], self.at(op))
-            yield Operation(op.get("name"), seconds(own.get("interval", "0")) or 0.0,
+            yield Operation(op.get("name"), parse_seconds(own.get("interval", "0")) or 0.0,
                      timeout if timeout is not None else usual if usual is not None else DEFAULT_TIMEOUT_S,
                      timeout is not None, own.get("role", ""),
                      fails.lower(), self.at(op), fails_at)

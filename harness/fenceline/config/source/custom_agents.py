@@ -11,8 +11,8 @@ from pathlib import PurePosixPath
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.advised import advised
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.agent_defaults import advised_timeout_s
+from fenceline.config.formats.cib.values import parse_seconds
 
 _OCF = re.compile(r"resource\.d/([\w.-]+)/([\w.-]+)")
 _TAG = re.compile(r"<(parameter|action)\s([^>]*)>")
@@ -48,7 +48,7 @@ def custom_agents(config: SourceConfig) -> Iterator[CustomAgent]:
             file, where[1] if where else "", where[2] if where else PurePosixPath(file.name).name,
             {told["name"]: told.get("required", "0") in ("1", "true") for tag, told in tags
              if tag == "parameter" and "name" in told},
-            {told["name"]: seconds(told.get("timeout", "")) or 0.0 for tag, told in tags
+            {told["name"]: parse_seconds(told.get("timeout", "")) or 0.0 for tag, told in tags
              if tag == "action" and "name" in told})
 
 
@@ -58,7 +58,7 @@ def _unit_timeout_s(config: SourceConfig, unit: str, action: str) -> float | Non
         if file.basename.removesuffix(".service") == unit.removesuffix(".service") and "[Service]" in file.source.text:
             for word in _UNIT_TIMEOUT_KEYS.get(action, ()):
                 if told := re.search(rf"^{word}\s*=\s*(\w+)", file.source.text, re.MULTILINE):
-                    return seconds(told[1])
+                    return parse_seconds(told[1])
     return None
 
 
@@ -68,4 +68,4 @@ def minimum_timeout_s(config: SourceConfig, one: Primitive, action: str) -> floa
     if one.kind == "systemd" and (told := _unit_timeout_s(config, one.type, action)):
         return told
     script = next((script for script in custom_agents(config) if script.runs(one)), None)
-    return (script.actions.get(action) or None) if script else advised(one.agent, action)
+    return (script.actions.get(action) or None) if script else advised_timeout_s(one.agent, action)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS, typical_start_s
 from fenceline.config.source.fence_devices import fencing_delays_s, typical_fencing_s
 from fenceline.config.source.source_config import SourceConfig, nodes_of
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import parse_duration
 
@@ -116,7 +116,7 @@ def _pacemaker_terms(config: SourceConfig) -> list[BudgetTerm]:
         parts.append(BudgetTerm(f"fencing ({how})", fencing))
         parts.append(BudgetTerm("the longest fencing delay", longest))
         if priority is not None:
-            parts.append(BudgetTerm("priority-fencing-delay", seconds(priority.value) or 0.0, priority.location))
+            parts.append(BudgetTerm("priority-fencing-delay", parse_seconds(priority.value) or 0.0, priority.location))
     name, start = _slowest_start(config)
     if start:
         parts.append(BudgetTerm(f"starts of {name} (assumed)", start))
@@ -188,7 +188,7 @@ def _nfs_grace_s(config: SourceConfig) -> float:
 def _heartbeat_terms(config: SourceConfig) -> list[BudgetTerm]:
     def time(word: str, otherwise: float) -> BudgetTerm:
         told = config.ha_cf[0].all(word)
-        value = seconds(told[-1][1][0]) if told and told[-1][1] else None
+        value = parse_seconds(told[-1][1][0]) if told and told[-1][1] else None
         return BudgetTerm(word, otherwise if value is None else value, config.ha_cf[0].at(told[-1][0]) if told else "")
     fences = config.ha_cf[0].all("stonith") or config.ha_cf[0].all("stonith_host")
     starts = max((2.0 * (len(words) - 1) for _, words in config.haresources[0].lines), default=0.0)
@@ -198,8 +198,8 @@ def _heartbeat_terms(config: SourceConfig) -> list[BudgetTerm]:
 
 def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
     blocks = [block for one in config.keepalived for block in one.root.all("vrrp_instance") if block.body]
-    adverts = [seconds(told.value) or 1.0 for block in blocks if (told := block.last("advert_int"))] or [1.0]
-    checks = [(seconds(told.value) or 1.0) * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdigit()
+    adverts = [parse_seconds(told.value) or 1.0 for block in blocks if (told := block.last("advert_int"))] or [1.0]
+    checks = [(parse_seconds(told.value) or 1.0) * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdigit()
                                               else 1)
               for one in config.keepalived for script in one.root.all("vrrp_script")
               if (told := script.last("interval"))]

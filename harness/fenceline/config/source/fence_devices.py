@@ -6,9 +6,9 @@ import re
 
 from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import seconds
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.convert.fencedevices import IPMI, hosts_in
-from fenceline.config.convert.names import identifier
+from fenceline.config.formats.names import identifier
 
 #: Agents that ask a manager elsewhere, with a login of some seconds (s) before each command.
 _LOGIN_TIMES_S = {"fence_vmware_rest": 5.0, "fence_vmware_soap": 10.0, "fence_vmware": 10.0, "fence_aws": 10.0,
@@ -51,10 +51,10 @@ def fencing_delays_s(config: SourceConfig) -> dict[str, float]:
         if ":" in text:
             for one in re.split(r"[;,\s]+", text.strip()):
                 host, _, wait = one.partition(":")
-                told[host] = seconds(wait) or 0.0
+                told[host] = parse_seconds(wait) or 0.0
         else:
             # one delay for several nodes tells none of them from the others
-            told = dict.fromkeys(fence_targets(device) or found, seconds(text) or 0.0)
+            told = dict.fromkeys(fence_targets(device) or found, parse_seconds(text) or 0.0)
         for host, wait in told.items():
             for name in found:
                 if short_name(host) == short_name(name):
@@ -64,7 +64,7 @@ def fencing_delays_s(config: SourceConfig) -> dict[str, float]:
 
 def power_timeout_s(device: Primitive) -> float:
     """For how long the agent waits until the node is off (s)."""
-    return seconds(device.value("power_timeout")) or _POWER_TIMEOUTS_S.get(device.type, 20.0)
+    return parse_seconds(device.value("power_timeout")) or _POWER_TIMEOUTS_S.get(device.type, 20.0)
 
 
 def is_sbd(device: Primitive) -> bool:
@@ -84,7 +84,7 @@ def minimum_fencing_s(config: SourceConfig, device: Primitive) -> tuple[float, s
         wait = msgwait_s(config) or 10.0
         return round(1.2 * wait, 2), f"1.2 x msgwait {wait:g} s"
     login = _LOGIN_TIMES_S.get(device.type, _DEFAULT_LOGIN_TIME_S)
-    wait = seconds(device.value("power_wait", "0")) or 0.0
+    wait = parse_seconds(device.value("power_wait", "0")) or 0.0
     sum_ = f"power_wait {wait:g} s after off and again after on, two logins of {login:g} s" if wait else (
         f"two commands of {login:g} s")
     return 2 * wait + 2 * login, sum_
@@ -99,7 +99,7 @@ def typical_fencing_s(config: SourceConfig) -> tuple[float, str]:
     if not devices:
         return 0.0, "no fencing"
     needs = max(minimum_fencing_s(config, one)[0] for one in devices)
-    dump = max((seconds(one.value("timeout", "60")) or 60.0 for one in devices if one.type == "fence_kdump"),
+    dump = max((parse_seconds(one.value("timeout", "60")) or 60.0 for one in devices if one.type == "fence_kdump"),
                default=0.0)
     return dump + needs + _POWER_CYCLE_TIMES_S["ipmi"], ("the slowest device, and a server that goes off and on" if not dump else
                                                "a kernel dump that is waited for in vain, then the slowest device")

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 from fenceline.config.convert.keepalivedtext import with_included
-from fenceline.config.convert.kinds import is_script
-from fenceline.config.convert.source import joined
-from fenceline.config.convert.sourced import with_sourced
-from fenceline.config.convert.written import CIB
-from fenceline.config.convert.xmltree import parse_xml
+from fenceline.config.convert.file_kinds import is_script
+from fenceline.config.formats.source import join_sources
+from fenceline.config.convert.inputs.sourced_files import inline_sourced_files
+from fenceline.config.convert.inputs.written_files import CIB_KINDS
+from fenceline.config.formats.xml_tree import parse_xml
 
 
 def select_files(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str, str]]]:
@@ -27,7 +27,7 @@ def select_files(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tupl
     whole = sorted((one for one in files if one.kind == "cib"), key=version)
     if whole:
         names = set(re.findall(r'<node\b[^>]*\buname="([^"]+)"', whole[-1].source.text))
-        same = [one for one in files if one.kind in CIB and one is not whole[-1]
+        same = [one for one in files if one.kind in CIB_KINDS and one is not whole[-1]
                 and any(re.search(rf"\b{re.escape(name)}\b", one.source.text) for name in names)]
         left += [(one.name, f"{whole[-1].name} says it, " + (
             "and is newer" if one.kind == "cib" else "as the cluster has it now")) for one in same]
@@ -38,14 +38,14 @@ def select_files(given: Sequence[InputFile]) -> tuple[list[InputFile], list[tupl
     files = [replace(one, source=whole[one.name]) if one in directors else one for one in files
              if one not in directors or one.name in whole]
     of_shell = [one.source for one in files if one.kind in ("crm", "pcs")]
-    scripts, read_by = with_sourced(of_shell, [one.source for one in files if one.kind == SERVICE_FILE])
+    scripts, read_by = inline_sourced_files(of_shell, [one.source for one in files if one.kind == SERVICE_FILE])
     whole = {one.name: one for one in scripts}
     files = [replace(one, source=whole.get(one.name, one.source)) for one in files if one.name not in read_by]
     left += [(name, f"{by} reads it") for name, by in read_by.items()]
     for kind in ("crm", "pcs"):
         told = [one for one in files if one.kind == kind]
         if len(told) > 1:
-            made = InputFile(joined([one.source for one in told]), kind)
+            made = InputFile(join_sources([one.source for one in told]), kind)
             files = [made if one is told[0] else one for one in files if one is told[0] or one.kind != kind]
     return files, left
 
@@ -64,7 +64,7 @@ _PATH_COMMENT = re.compile(r"(#!.*\n)?\s*#\s*/\w\S*/\S")
 def _reclassify_helper_scripts(given: Sequence[InputFile]) -> list[InputFile]:
     """``given``, of which scripts that only stop, move and start what another file says the cluster runs (for a backup,
     an update, a power cut) are a service's own, as any other script."""
-    of_cluster = [one for one in given if one.kind in CIB]
+    of_cluster = [one for one in given if one.kind in CIB_KINDS]
     helpers = [one for one in of_cluster if one.kind in ("crm", "pcs") and is_script(one.source)
                and not _CONFIGURING_COMMAND.search(re.sub(r"^\s*#.*", "", one.source.text, flags=re.MULTILINE))]
     rest = [one for one in of_cluster if one not in helpers]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import LineFile
-from fenceline.config.convert.cibbuild import CibBuilder, add, add_operation, add_pairs
+from fenceline.config.formats.cib.builder import CibBuilder, add_element, add_operation, add_pairs
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/(\d+))?(?:/([A-Za-z][\w.:-]*))?")
 
@@ -17,7 +17,7 @@ def with_haresources_cib(config: SourceConfig) -> SourceConfig:
     """``original`` with a CIB whose groups are the lines of its first haresources; each resource has its own line."""
     made = CibBuilder()
     for number, name in enumerate(config.members, 1):
-        add(made.section("nodes"), "node", 1, id=str(number), uname=name)
+        add_element(made.section("nodes"), "node", 1, id=str(number), uname=name)
     for file in config.haresources[:1]:
         for line, words in file.lines:
             names = [_add_resource(made, file, line, word, f"{word.partition('::')[0]}-{line}-{index}")
@@ -38,7 +38,7 @@ def _add_resource(made: CibBuilder, file: LineFile, line: int, word: str, name: 
     elif agent == "LVM":
         pairs = {"volgrpname": "".join(told[:1])}
     kind = {"class": "ocf", "provider": "heartbeat"} if pairs else {"class": "lsb"}
-    one = add(made.section("resources"), "primitive", at, id=name, **kind, type=agent)
+    one = add_element(made.section("resources"), "primitive", at, id=name, **kind, type=agent)
     add_pairs(one, "instance_attributes", [(key, value) for key, value in pairs.items() if value], at)
     for action in ("start", "stop", "monitor"):
         add_operation(one, [action, "interval=30s" if action == "monitor" else "interval=0s", "timeout=120s"], at)

@@ -9,10 +9,10 @@ from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
 from fenceline.config.source.archives import NoText, read_sources
-from fenceline.config.convert.kinds import UnrecognisedError, file_kinds, is_its_own, kind_of
-from fenceline.config.convert.pages import with_shown
-from fenceline.config.convert.source import Source, Spliced
-from fenceline.config.convert.written import CIB, with_written
+from fenceline.config.convert.file_kinds import UnrecognisedError, file_kinds, is_cluster_file, detect_kind
+from fenceline.config.convert.inputs.documents import extract_code_blocks
+from fenceline.config.formats.source import Source, SplicedSource
+from fenceline.config.convert.inputs.written_files import CIB_KINDS, add_written_files
 from fenceline.core.errors import FencelineError
 
 _SBD_DUMP = re.compile(r"^==\s*Dumping header on disk ", re.MULTILINE)
@@ -96,7 +96,7 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
         FencelineError: one is a template; none is of a cluster.
     """
     given, failed = [], None
-    for source in with_shown(with_written(sources)):
+    for source in extract_code_blocks(add_written_files(sources)):
         if isinstance(source, NoText):
             given.append((source, NO_TEXT))
             continue
@@ -120,7 +120,7 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
         raise error
     found: list[InputFile] = []
     for source, kind in given:
-        is_copy = kind in (*CIB, "corosync.conf") and any(one.kind == kind and one.source.text == source.text
+        is_copy = kind in (*CIB_KINDS, "corosync.conf") and any(one.kind == kind and one.source.text == source.text
                                                           for one in found)
         if not is_copy:
             found.append(InputFile(source, kind, _node_from_folder(source, kind, given)))
@@ -128,7 +128,7 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
 
 
 def _detect_kind(source: Source) -> str:
-    if isinstance(source, Spliced) and source.unknown:  # half a file would have findings that the whole has not
+    if isinstance(source, SplicedSource) and source.unknown:  # half a file would have findings that the whole has not
         number, name = source.unknown[0]
         raise UnrecognisedError(source.name, f"written with what only the machine knows, {source.at(number)}: ${name}",
                                 ": give the file as it is on a node")
@@ -136,8 +136,8 @@ def _detect_kind(source: Source) -> str:
         return SBD_DUMP
     if _SBD_SETTINGS.search(source.text):
         return SBD_SETTINGS
-    kind = kind_of(source)
-    return kind.name if is_its_own(source, kind) else SERVICE_FILE
+    kind = detect_kind(source)
+    return kind.name if is_cluster_file(source, kind) else SERVICE_FILE
 
 
 def _node_from_folder(source: Source, kind: str, given: Sequence[tuple[Source, str]]) -> str | None:

@@ -8,8 +8,8 @@ import re
 from dataclasses import dataclass, field
 
 from fenceline.config.source.input_files import InputFile
-from fenceline.config.convert.cibbuild import logical_lines
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.cib.builder import logical_lines
+from fenceline.config.formats.source import Source
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_view import Cib
-from fenceline.config.convert.blocks import Directive
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.fencedevices import hosts_in
 
 

@@ -8,8 +8,8 @@ from typing import Any
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.adopt.layout import Layout
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.cibvalues import INFINITY, is_true, points
-from fenceline.config.convert.xmltree import Element
+from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.xml_tree import Element
 
 
 def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
@@ -21,7 +21,7 @@ def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
             units.setdefault(one.top_level_id, []).append(one)
     root = {name: name for name in units}
     ties = [(mine, other) for one in cib.constraints("rsc_colocation")
-            if points(one.get("score", "INFINITY")) >= INFINITY for mine, other in cib.dependencies(one)
+            if score_or_zero(one.get("score", "INFINITY")) >= INFINITY for mine, other in cib.dependencies(one)
             if mine != other and {mine, other} <= units.keys() - cib.clones.keys()]
     for mine, other in ties:
         one, its = root[mine], root[other]
@@ -52,7 +52,7 @@ def failover_domain(config: SourceConfig, layout: Layout, parts: list[Primitive]
     members = config.members
     kept_off = {name for name in members if told.get(name, 0) < 0}  # where nothing else is left, too
     beside = {(other, is_promoted_role(one.get("with-rsc-role"))) for one in config.cib.constraints("rsc_colocation")
-              if points(one.get("score", "INFINITY")) >= INFINITY
+              if score_or_zero(one.get("score", "INFINITY")) >= INFINITY
               for mine, other in config.cib.dependencies(one) if mine in units}
     for clone, is_promoted in sorted(beside):
         names = {clone, *(one.id for one in config.cib.primitives_in.get(clone, ()))}
@@ -64,7 +64,7 @@ def failover_domain(config: SourceConfig, layout: Layout, parts: list[Primitive]
     fit = [name for name in members if name not in kept_off and told.get(name, 0) > -INFINITY
            and (not opt_in or name in told)]
     order = sorted(fit or members, key=lambda name: -told.get(name, 0))
-    sticky = sum(points(one.meta.get("resource-stickiness", ("0", ""))[0]) for one in parts)
+    sticky = sum(score_or_zero(one.meta.get("resource-stickiness", ("0", ""))[0]) for one in parts)
     ranks = [told.get(name, 0) for name in order]
     return {"nodes": [layout.names[name] for name in order], "ordered": len(set(ranks)) > 1,
             "restricted": len(fit) < len(members), "failback": len(ranks) > 1 and ranks[0] - ranks[1] > sticky}
@@ -73,11 +73,11 @@ def failover_domain(config: SourceConfig, layout: Layout, parts: list[Primitive]
 def _node_scores(cib: Cib, constraint: Element) -> Iterator[tuple[str, int]]:
     """(member, score) of a location, of its rules too as far as they are about names and attributes."""
     if constraint.get("node"):
-        yield constraint.get("node"), points(constraint.get("score", "INFINITY"))
+        yield constraint.get("node"), score_or_zero(constraint.get("score", "INFINITY"))
     for rule in constraint.all("rule"):
         for name, node in cib.nodes.items():
             if _rule_matches(cib, rule, name, node):
-                yield name, points(rule.get("score", "INFINITY"))
+                yield name, score_or_zero(rule.get("score", "INFINITY"))
 
 
 def _rule_matches(cib: Cib, rule: Element, name: str, node: Element) -> bool:
@@ -171,7 +171,7 @@ def service_relations(cib: Cib, service: str, own: dict[str, str]) -> dict[str, 
             word = "after" if one.get("kind", "Mandatory").lower() == "mandatory" and one.get(
                 "score", "INFINITY") != "0" else ""
         else:
-            score = points(one.get("score", "INFINITY"))
+            score = score_or_zero(one.get("score", "INFINITY"))
             word = {INFINITY: "colocated_with", -INFINITY: "apart_from"}.get(score, "")
         for mine, other in cib.dependencies(one) if word else ():
             if own.get(mine) == service and own.get(other, service) != service and (

@@ -22,7 +22,7 @@ from fenceline.config.source.line_files import (
 )
 from fenceline.config.source.misspelled_node import correct_misspelled_node
 from fenceline.config.source.tools import Tools, ToolsError
-from fenceline.config.convert.blocks import Directive, parse_blocks
+from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.cib import mentioned
 from fenceline.config.convert.cman import has_services, membership
 from fenceline.config.convert.corosync import are_addresses, nodes_in, parse_corosync
@@ -32,13 +32,13 @@ from fenceline.config.convert.crmshell import read_crm
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.hacf import messaging, runs_pacemaker
 from fenceline.config.convert.keepalivedtext import INCLUDES, directors_of
-from fenceline.config.convert.kinds import printed_by
-from fenceline.config.convert.oldcib import modernised
+from fenceline.config.convert.file_kinds import tool_that_printed
+from fenceline.config.formats.cib.upgrade import upgrade_cib
 from fenceline.config.convert.pcs import pcs_calls, read_pcs
 from fenceline.config.convert.pcsconfig import read_config
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.written import CIB
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.source import Source
+from fenceline.config.convert.inputs.written_files import CIB_KINDS
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 
@@ -170,17 +170,17 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
     files, same = select_files(config.files)
     config.skipped_files += same
     kinds = {one.kind for one in files}
-    if kinds & set(CIB):  # heartbeat's messages below Pacemaker
+    if kinds & set(CIB_KINDS):  # heartbeat's messages below Pacemaker
         kinds.discard("ha.cf")
         if not any(has_services(parse_xml(one.source)) for one in files if one.kind == "cluster.conf"):
             kinds.discard("cluster.conf")  # cman's
-    clusters = [kind for kind in ("ha.cf", "keepalived.conf", *CIB, "cluster.conf") if kind in kinds]
+    clusters = [kind for kind in ("ha.cf", "keepalived.conf", *CIB_KINDS, "cluster.conf") if kind in kinds]
     if len(clusters) > 1:
         names = [next(one.name for one in files if one.kind == kind) for kind in clusters]
         raise FencelineError(f"{' and '.join(names)} are of two clusters ({' and '.join(clusters)}): hand over the "
                              "files of one")
     # the nodes are in corosync.conf, where a script of pcs commands does not set the cluster up
-    for one in sorted(files, key=lambda one: one.kind in CIB):
+    for one in sorted(files, key=lambda one: one.kind in CIB_KINDS):
         _read_file(config, one, tools, [each.kind for each in files].count(one.kind) == 1)
     if config.cib is not None and config.ha_cf:
         _use_heartbeat_membership(config)
@@ -200,7 +200,7 @@ def _read_file(config: SourceConfig, one: InputFile, tools: Tools | None, is_alo
     if one.kind in ("crm", "pcs", SERVICE_FILE):
         config.sbd_dump += sbd_headers_from_commands(source)
         config.sbd_settings = config.sbd_settings or sbd_settings_from_pcs(source)
-    if one.kind in CIB:
+    if one.kind in CIB_KINDS:
         if config.cib is not None:
             raise FencelineError(f"{config.cib.source.name} and {source.name} are both a configuration of Pacemaker: "
                                  "hand over one")
@@ -244,7 +244,7 @@ def _use_heartbeat_membership(config: SourceConfig) -> None:
 
 def _read_cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
     if one.kind == "cib":
-        root = modernised(parse_xml(one.source))
+        root = upgrade_cib(parse_xml(one.source))
         found = root if root.tag == "configuration" else root.first("configuration")
         if found is None:
             raise FencelineError(f"{one.name} has no <configuration>: it is no whole CIB")
@@ -374,7 +374,7 @@ def _check_complete(config: SourceConfig) -> None:
 def _describe_tool_output(config: SourceConfig) -> str:
     """Which files look like a configuration, and are none."""
     return "".join(f"\n  {one.name} is what {tool} prints, and no configuration" for one in config.service_files
-                   if (tool := printed_by(one.source.text)))
+                   if (tool := tool_that_printed(one.source.text)))
 
 
 def _describe_corosync_only(config: SourceConfig) -> str:

@@ -12,8 +12,8 @@ from fenceline.config.source.allow_lists import crm_objection, pcs_objection
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.convert.crmscript import once, statements, with_members
 from fenceline.config.convert.pcs import Call
-from fenceline.config.convert.source import Source
-from fenceline.config.convert.xmltree import Element, parse_xml
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 _ERROR_PREFIX = re.compile(r"^ERROR: (\d+: )?")

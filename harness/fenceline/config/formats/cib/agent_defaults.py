@@ -1,10 +1,12 @@
-"""What the agents themselves advise in their metadata: resource-agents 4.12, as in Debian 12. pcs makes operations of
-it."""
+"""Timeouts and monitor intervals from the metadata of resource agents (resource-agents 4.12, Debian 12).
+
+pcs creates default operations from this metadata.
+"""
 
 from __future__ import annotations
 
-#: The least times (s) that the metadata of an agent advises: by action.
-ADVISED: dict[str, dict[str, float]] = {
+#: {agent: {action: advised minimum timeout in seconds}}
+ADVISED_TIMEOUTS_S: dict[str, dict[str, float]] = {
     "ocf:heartbeat:IPaddr2": {"start": 20, "stop": 20, "monitor": 20},
     "ocf:heartbeat:IPaddr": {"start": 20, "stop": 20, "monitor": 20},
     "ocf:heartbeat:IPsrcaddr": {"start": 20, "stop": 20, "monitor": 20},
@@ -78,13 +80,13 @@ ADVISED: dict[str, dict[str, float]] = {
     "ocf:heartbeat:varnish": {"start": 20, "stop": 20, "monitor": 20},
     "ocf:heartbeat:vdo-vol": {"start": 60, "stop": 20, "monitor": 20},
     "ocf:heartbeat:zabbixserver": {"start": 20, "stop": 20, "monitor": 20},
-    # the least of their vendors' guides
+    # the lowest values in the vendors' guides
     **dict.fromkeys(("ocf:suse:SAPHana", "ocf:heartbeat:SAPHana", "ocf:suse:SAPHanaController",
                      "ocf:heartbeat:SAPHanaController"), {"start": 1800, "stop": 600, "promote": 320}),
     "systemd": {"start": 100, "stop": 100, "monitor": 100},
 }
-#: How often (s) the metadata says to look, by the agent's type and the role: where it is not every 10 s.
-_INTERVALS: dict[str, dict[str, float]] = {
+#: {agent type: {role: advised monitor interval in seconds}}, for agents that do not advise 10 s.
+_MONITOR_INTERVALS_S: dict[str, dict[str, float]] = {
     **dict.fromkeys(("Filesystem", "asterisk", "garbd", "rsyslog", "ldirectord"), {"": 20}),
     **dict.fromkeys(("LVM-activate", "clvm", "docker", "lvmlockd", "named", "nfsnotify", "podman"), {"": 30}),
     **dict.fromkeys(("docker-compose", "dovecot", "lxc", "minio", "mysql-proxy", "postfix", "rsyncd", "slapd",
@@ -97,12 +99,12 @@ _INTERVALS: dict[str, dict[str, float]] = {
     "redis": {"": 45, "Promoted": 20, "Unpromoted": 60}}
 
 
-def advised(agent: str, action: str) -> float | None:
-    """The least time (s) for ``action`` of ``agent``; None where nothing is known."""
-    return ADVISED.get("systemd" if agent.startswith("systemd:") else agent, {}).get(action)
+def advised_timeout_s(agent: str, action: str) -> float | None:
+    """Return the advised minimum timeout for ``action`` of ``agent``, or None if it is unknown."""
+    return ADVISED_TIMEOUTS_S.get("systemd" if agent.startswith("systemd:") else agent, {}).get(action)
 
 
-def looked_after(kind: str, type_: str) -> dict[str, float]:
-    """{role, or "": how often (s)} the metadata of an agent of the class ``kind`` says to look."""
-    usual = {"systemd": 60, "service": 60, "stonith": 60, "lsb": 15}.get(kind)
-    return {"": usual} if usual else _INTERVALS.get(type_, {"": 10})
+def advised_monitor_intervals(agent_class: str, agent_type: str) -> dict[str, float]:
+    """Return the advised monitor intervals of an agent, as {role or "": seconds}."""
+    class_interval_s = {"systemd": 60, "service": 60, "stonith": 60, "lsb": 15}.get(agent_class)
+    return {"": class_interval_s} if class_interval_s else _MONITOR_INTERVALS_S.get(agent_type, {"": 10})

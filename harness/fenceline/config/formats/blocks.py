@@ -1,5 +1,8 @@
-"""Configuration files of words in nested braces: keepalived.conf (a directive a line), drbd.conf (each ends with a
-semicolon) and corosync.conf (``key: value``)."""
+"""Parse configuration files made of directives in nested braces.
+
+This covers keepalived.conf (one directive per line), drbd.conf (directives end with a semicolon) and corosync.conf
+(``key: value``).
+"""
 
 from __future__ import annotations
 
@@ -7,21 +10,21 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
-from fenceline.config.convert.limits import MAX_DEPTH, InputLimitError
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.limits import MAX_DEPTH, InputLimitError
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 
 _TOKEN = re.compile(r'"(?P<quoted>[^"\n]*)"|(?P<mark>[{};])|(?P<word>(?:\$\{\w+\}|[^\s{};"])+)|(?P<bad>")')
 
 
-#: Words of DRBD's that begin a directive: one before them, without its semicolon, would swallow them.
-_BEGINS = frozenset({"on", "device", "disk", "address", "meta-disk", "protocol", "net", "syncer", "startup", "handlers",
+#: DRBD keywords that start a directive. One of them on a continuation line means that a semicolon is missing.
+_DRBD_KEYWORDS = frozenset({"on", "device", "disk", "address", "meta-disk", "protocol", "net", "syncer", "startup", "handlers",
                      "volume", "options", "connection", "node-id"})
 
 
 @dataclass
 class Directive:
-    """``words``, and what stands in braces after them; None where there are no braces."""
+    """One directive: its ``words``, and the ``body`` in braces after them (None without braces)."""
 
     words: tuple[str, ...]
     line: int
@@ -38,41 +41,45 @@ class Directive:
         return " ".join(self.words[1:])
 
     def all(self, *names: str) -> Iterator[Directive]:
-        """The directives in its braces that have one of ``names``."""
-        return (one for one in self.body or () if one.name in names)
+        """Return the child directives that have one of ``names``."""
+        return (child for child in self.body or () if child.name in names)
 
     def inside(self, *names: str) -> Iterator[Directive]:
-        """What is in the braces of those: the lines of its ``virtual_ipaddress``."""
-        return (line for one in self.all(*names) for line in one.body or ())
+        """Return the children of the named child blocks, such as the lines of ``virtual_ipaddress``."""
+        return (line for child in self.all(*names) for line in child.body or ())
 
     def flat(self) -> tuple[str, ...]:
-        """Its words, and those of all that is in its braces."""
-        return self.words + tuple(word for one in self.body or () for word in one.flat())
+        """Return the words of this directive and of all its descendants."""
+        return self.words + tuple(word for child in self.body or () for word in child.flat())
 
-    def unread(self, known: Collection[str]) -> Iterator[Directive]:
-        """The directives in its braces that have none of the names in ``known``."""
-        return (one for one in self.body or () if one.name not in known)
+    def all_except(self, known: Collection[str]) -> Iterator[Directive]:
+        """Return the child directives whose names are not in ``known``."""
+        return (child for child in self.body or () if child.name not in known)
 
     def last(self, *names: str) -> Directive | None:
-        """The last of these: a later one takes an earlier one's place."""
-        found = list(self.all(*names))
-        return found[-1] if found else None
+        """Return the last child that has one of ``names``, since later directives override earlier ones."""
+        matches = list(self.all(*names))
+        return matches[-1] if matches else None
 
 
 def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
-    """The whole of ``source`` as a directive without words; ``comments`` are the characters that begin one,
-    ``by_line`` says whether a line's end ends a directive.
+    """Parse ``source`` into a root directive that has no words.
+
+    Args:
+        source: The file.
+        comments: The characters that start a comment.
+        by_line: Whether the end of a line ends a directive.
 
     Raises:
-        FencelineError: braces that don't match, a directive without an end; with the place.
+        FencelineError: If braces do not match or a directive is not terminated.
     """
     root = Directive((), 1, [])
     stack = [root]
     words: list[str] = []
-    begun = 0
+    start_line = 0
 
     def finish(body: list[Directive] | None = None) -> None:
-        stack[-1].body.append(Directive(tuple(words), begun, body))
+        stack[-1].body.append(Directive(tuple(words), start_line, body))
         words.clear()
 
     number = 0
@@ -83,7 +90,7 @@ def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
                     finish([])
                 elif not (by_line and stack[-1].body and stack[-1].body[-1].body is None):
                     raise FencelineError(f"{source.at(number)}: a brace without a name before it")
-                else:  # on a line of its own
+                else:  # the brace is on a separate line
                     stack[-1].body[-1].body = []
                 stack.append(stack[-1].body[-1])
                 if len(stack) > MAX_DEPTH:
@@ -92,7 +99,7 @@ def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
             elif token == "}":
                 if words:
                     if not by_line:
-                        raise _endless(source, begun, words)
+                        raise _missing_semicolon(source, start_line, words)
                     finish()
                 if len(stack) == 1:
                     raise FencelineError(f"{source.at(number)}: a closing brace too many")
@@ -101,35 +108,35 @@ def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
                 if words:
                     finish()
             else:
-                if words and begun != number and token in _BEGINS:
-                    raise _endless(source, begun, words)
+                if words and start_line != number and token in _DRBD_KEYWORDS:
+                    raise _missing_semicolon(source, start_line, words)
                 if not words:
-                    begun = number
+                    start_line = number
                 words.append(token.removeprefix('"'))
         if by_line and words:
             finish()
     if words:
         raise FencelineError(f"{source.at(number)}: the file ends within `{' '.join(words)}`")
     if len(stack) > 1:
-        raise FencelineError(f"{source.at(stack[-1].line)}: the block `{' '.join(stack[-1].words)}` is not closed: "
-                             "the file is not whole")
+        raise FencelineError(f"{source.at(stack[-1].line)}: the block `{' '.join(stack[-1].words)}` is not closed: the file is incomplete")
     return root
 
 
-def _endless(source: Source, line: int, words: list[str]) -> FencelineError:
+def _missing_semicolon(source: Source, line: int, words: list[str]) -> FencelineError:
     return FencelineError(f"{source.at(line)}: `{' '.join(words)}` has no semicolon")
 
 
 def _tokens(source: Source, number: int, text: str, comments: str) -> Iterator[str]:
-    """Words and marks of a line; a quoted word keeps a quote in front, so that it is never taken for a mark."""
-    place = 0
-    while match := _TOKEN.search(text, place):
-        place = match.end()
+    """Yield the tokens of a line. A quoted word keeps its opening quote, so that it cannot be mistaken for punctuation.
+    """
+    position = 0
+    while match := _TOKEN.search(text, position):
+        position = match.end()
         if match["bad"]:
             raise FencelineError(f"{source.at(number)}: a quotation mark is not closed")
         if match["word"] and match["word"][0] in comments:
             return
-        if match["word"] and "!" in comments and (hidden := re.search(r"(?<!\\)[#!]", match["word"])):
-            yield match["word"][:hidden.start()]  # keepalived has comments in the middle of a word, too
+        if match["word"] and "!" in comments and (comment_start := re.search(r"(?<!\\)[#!]", match["word"])):
+            yield match["word"][:comment_start.start()]  # in keepalived, a comment may start in the middle of a word
             return
         yield f'"{match["quoted"]}' if match["quoted"] is not None else match["mark"] or match["word"]

@@ -1,4 +1,4 @@
-"""Limits on what reading other people's files may cost. Exceeding one is an error; nothing is cut off silently."""
+"""Resource limits for reading untrusted files. Exceeding a limit is an error; nothing is truncated silently."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ class InputLimitError(FencelineError):
 
 
 class Allowance:
-    """A number of bytes, files or steps that several readers draw on."""
+    """A budget of bytes, files or steps that several readers share."""
 
-    def __init__(self, limit: int, excess: str) -> None:
-        """``excess`` says what went wrong, and the remedy, when more than ``limit`` is spent."""
-        self._left, self._excess = limit, excess
+    def __init__(self, limit: int, message: str) -> None:
+        """Set the ``limit``, and the error message (problem and remedy) for exceeding it."""
+        self._remaining, self._message = limit, message
 
     def spend(self, amount: int, location: str) -> None:
         """Take ``amount``, on behalf of ``location`` (a file, or ``file:line``).
@@ -39,9 +39,9 @@ class Allowance:
         Raises:
             InputLimitError: If less is left.
         """
-        self._left -= amount
-        if self._left < 0:
-            raise InputLimitError(f"{location}: {self._excess}")
+        self._remaining -= amount
+        if self._remaining < 0:
+            raise InputLimitError(f"{location}: {self._message}")
 
 
 class _OutOfTime(BaseException):
@@ -76,7 +76,7 @@ def cpu_limit(limit_s: float, message: str) -> Iterator[None]:
 
 
 @contextmanager
-def bounded(origin: str) -> Iterator[None]:
+def resource_limits(origin: str) -> Iterator[None]:
     """Limit the CPU time, memory and recursion of a block that reads the files ``origin``.
 
     This catches the multipliers for which no reader has a limit of its own, and therefore knows no line.

@@ -1,4 +1,4 @@
-"""Replaces the secrets in a cluster's files before they are read; ``core/masking.py`` recognises them."""
+"""Replace the secrets in a cluster's files before they are read; ``core/masking.py`` recognises them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from fenceline.config.convert.shell import read_shell
 from fenceline.config.convert.shellvalues import Status, is_known
-from fenceline.config.convert.source import Source
+from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import Secrets
 
@@ -29,14 +29,14 @@ def _expanded(source: Source) -> str:
     if "$" not in source.text or source.text.lstrip().startswith("<") or not _CALLS_A_TOOL.search(source.text):
         return ""
     recorder = _Recorder()
-    with contextlib.suppress(FencelineError):  # the reader of its commands reports that
+    with contextlib.suppress(FencelineError):  # the pcs or crm parser reports the error
         read_shell(source, recorder)
     written = [line for lines in recorder.files.values() for _, line in lines]
     return "\n".join(filter(is_known, (*recorder.lines, *written)))
 
 
 class _Recorder:
-    """Keeps the arguments and the input of each call; see ``shellcontrol.Reader``."""
+    """A ``CommandHandler`` that records the arguments and the input of each call."""
 
     commands = frozenset({"pcs", "crm"})
 

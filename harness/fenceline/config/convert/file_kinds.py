@@ -1,0 +1,227 @@
+"""The registry of configuration file kinds, and the detection of a file's kind from its content.
+
+Each converter registers its ``FileKind``. Converters are found through the entry point group ``fenceline.importers``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+
+from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.source import UnusableDocument, DocumentExcerpt, Source
+from fenceline.config.formats.xml_tree import parse_xml
+from fenceline.core.errors import FencelineError
+from fenceline.core.registry import Registry
+
+#: The files of one cluster, by the name of their kind.
+Files = Mapping[str, Sequence[Source]]
+
+_TEMPLATE_MARK = re.compile(r"\{\{.*?\}\}|\{%.*?%\}|<%.*?%>")
+#: Go templates, which a script may pass to other tools: docker inspect -f '{{ .State }}'.
+_GO_TEMPLATE = re.compile(r"\{\{-?\s*(\w+\s+)?\..*?\}\}|\{\{-?\s*end\s*-?\}\}")
+
+
+#: {tool: pattern of its output}. Such output resembles a configuration but is not one.
+_TOOL_OUTPUT = {
+    "pcs config": r"^(Corosync|Pacemaker) Nodes:\s*$|^Stonith Devices:\s*$",
+    "pcs status or crm_mon": r"^\s*\*?\s*(Current DC:|Last updated:|Online:\s*\[)|^Cluster Summary:",
+    "corosync-cfgtool": r"^(Printing ring status|Local node ID \d+, transport)",
+    "corosync-quorumtool": r"^Votequorum information\s*$",
+    "clustat": r"^Cluster Status for ",
+    "drbdadm status": r"^\S+ role:(Primary|Secondary)\b|^version: \d+\.\d.*\(api:",
+    "ipvsadm": r"^IP Virtual Server version "}
+
+
+#: pcs commands that change the configuration. A text without any is a transcript of queries.
+_PCS_CHANGE = re.compile(r"pcs\s[^\n]*\b(setup|create|set|add|then|prefers|avoids|clone|promotable|defaults|meta|update)\b")
+_TOOL_CALL = re.compile(r"\b(pcs|crm)\s+(?:-\S+\s+)*"
+                    r"(?:cluster|resource|stonith|property|constraint|quorum|node|configure)\b")
+#: Kinds with such weak patterns that an application's file may match them.
+_WEAK_KINDS = ("ha.cf", "haresources", "authkeys")
+#: Kinds whose lines start with ordinary English words.
+_PROSE_LIKE_KINDS = ("ha.cf", "haresources")
+#: Signs of a shell script: a here-document, echo or printf.
+_SHELL_SYNTAX = re.compile(r"^([^#\n]*<<-?\s*[\"'\\]?[A-Za-z_]|\s*(sudo\s+)?(echo|printf)\s)", re.MULTILINE)
+_TOTEM = re.compile(r"^\s*(totem|nodelist|quorum|interface)\s*\{", re.MULTILINE)
+
+
+#: Suffixes of documents, which may show fragments, alternatives and tool output.
+_DOCUMENT_SUFFIXES = (".md", ".markdown", ".rst", ".adoc", ".asciidoc", ".html", ".htm")
+#: The start of a code block, which identifies a document that has no such suffix.
+_CODE_BLOCK = re.compile(r"^\s*(```|~~~|<(pre|code|syntaxhighlight)\b|\.\. code)", re.MULTILINE)
+
+
+#: The first XML element, after any comments and declarations.
+_FIRST_TAG = re.compile(r"(?:\s|<\?.*?\?>|<!--.*?-->|<!\w[^[>]*(?:\[.*?\]\s*)?>)*<([\w.-]+)", re.DOTALL)
+
+
+class UnrecognisedError(FencelineError):
+    """A file of no known kind. ``description`` says briefly what it is; ``advice`` is appended to the message."""
+
+    def __init__(self, name: str, description: str, advice: str = "") -> None:
+        super().__init__(f"{name} is {description}{advice}")
+        self.description = description
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FileKind:
+    """A kind of configuration file, recognised by a ``pattern`` in its text or by the root ``tags`` of its XML."""
+
+    name: str
+    #: Its position in lists of all kinds.
+    order: int
+    pattern: re.Pattern[str] | None = None
+    tags: tuple[str, ...] = ()
+    #: Decides between kinds that match the same text. A positive precedence wins, the highest first. A negative one
+    #: applies only if nothing else matches. Otherwise the earliest match wins, then the higher precedence.
+    precedence: int = 0
+    #: How messages describe it, if its name is not clear enough.
+    label: str = ""
+    #: Whether several files of this kind are allowed, and whether they are concatenated.
+    allows_several: bool = False
+    concatenates: bool = False
+    #: Converts a whole cluster from a file of this kind and files of the ``companions`` kinds, of which those in
+    #: ``needs`` are required. Raises FencelineError, with a location, on bad input. None if this kind does not define a
+    #: cluster.
+    read: Callable[[Draft, Files], object] | None = None
+    companions: frozenset[str] = frozenset()
+    needs: frozenset[str] = frozenset()
+    #: Names the files to give together, for the error when one is missing. It may depend on the file's content.
+    required_files: str | Callable[[Source], str] = ""
+    #: Converts companion files before the cluster's main file. The function that it returns is called afterwards.
+    read_before: Callable[[Draft, Sequence[Source]], Callable[[Draft], None]] | None = None
+    #: Converts files of this kind when no other file is given.
+    read_alone: Callable[[Draft, Sequence[Source]], object] | None = None
+
+
+#: All file kinds, by name.
+IMPORTERS: Registry[FileKind] = Registry("importer")
+
+
+def register_file_kind(kind: FileKind) -> FileKind:
+    """Register ``kind`` and return it."""
+    return IMPORTERS.register(kind.name, kind)
+
+
+def file_kinds() -> tuple[FileKind, ...]:
+    """Return all file kinds, sorted by ``order``."""
+    return tuple(sorted(IMPORTERS.values(), key=lambda kind: (kind.order, kind.name)))
+
+
+def detect_kind(source: Source) -> FileKind:
+    """Detect the kind of ``source`` from its content.
+
+    Raises:
+        FencelineError: If the file is empty, a template, or of no known kind.
+    """
+    if not source.text.strip():
+        raise FencelineError(f"{source.name} is empty")
+    if is_document(source):
+        description = f"a document that {source.reason}" if isinstance(source, UnusableDocument) else "a document"
+        raise UnrecognisedError(source.name, description, ": copy the commands or the configuration "
+                                f"{'of one cluster ' if isinstance(source, UnusableDocument) else ''}into a separate file")
+    text = _without_comments(source.text)
+    if source.text.startswith("#!"):
+        text = _GO_TEMPLATE.sub("", text)
+    if mark := _TEMPLATE_MARK.search(text):
+        line = text[:mark.start()].count("\n") + 1
+        raise FencelineError(f"{source.at(line)}: {mark[0]}: it is a template: give the rendered file, as it is on a node")
+    if source.text.lstrip().startswith("<"):
+        return _detect_xml_kind(source)
+    joined = text.replace("\\\n", "  ")  # keeps the offsets
+    matches = [(kind, match.start()) for kind in file_kinds() if kind.pattern and (match := kind.pattern.search(joined))
+             and _matches_enough_lines(kind, source, joined)]
+    if source.text.startswith("#!") and not any(kind.name in ("crm", "pcs") for kind, _ in matches):
+        # The command may be an argument of a wrapper function: run pcs resource create ...
+        matches = [(IMPORTERS[match[1]], match.start()) for match in _TOOL_CALL.finditer(joined)][:1] or matches
+    if matches:
+        # The earliest match decides, because comments may quote other files.
+        kind = min(matches, key=lambda entry: (-max(0, entry[0].precedence), entry[0].precedence < 0, entry[1],
+                                           -entry[0].precedence))[0]
+        if kind.name == "pcs" and not _PCS_CHANGE.search(joined) and (tool := tool_that_printed(source.text)):
+            raise _tool_output_error(source, tool)
+        return kind
+    kind_by_name = IMPORTERS.get(PurePosixPath(source.name).name) if text.strip() else None
+    if kind_by_name is not None and kind_by_name.pattern:
+        return kind_by_name  # go by the file name, as a file like haresources may contain any words
+    if not text.strip():
+        raise FencelineError(f"{source.name} has only comments: it names no service and no node, nothing that could be "
+                             "imported")
+    if tool := tool_that_printed(source.text):
+        raise _tool_output_error(source, tool)
+    known = ", ".join(kind.label or kind.name for kind in file_kinds())
+    raise UnrecognisedError(source.name, "not recognised", f"; the supported formats are: {known}")
+
+
+def is_document(source: Source) -> bool:
+    """Return whether ``source`` is a document for people, which may show files and commands."""
+    suffix = PurePosixPath(source.name).suffix.lower()
+    return suffix in _DOCUMENT_SUFFIXES or (suffix in ("", ".txt") and not source.text.startswith("#!")
+                                and bool(_CODE_BLOCK.search(source.text)))
+
+
+def is_script(source: Source) -> bool:
+    """Return whether ``source`` is a shell script, and not just a list of pcs or crm commands."""
+    return source.text.startswith("#!") or (not source.text.lstrip().startswith("<")
+                                            and bool(_SHELL_SYNTAX.search(source.text)))
+
+
+def _tool_output_error(source: Source, tool: str) -> UnrecognisedError:
+    return UnrecognisedError(source.name, f"the output of {tool}", ", not a configuration: give the configuration "
+                             "files; for Pacemaker, the CIB (cibadmin --query > cib.xml on one node)")
+
+
+def is_cluster_file(source: Source, kind: FileKind, alone: bool = False) -> bool:
+    """Return whether ``source``, which matches ``kind``, really is a cluster configuration file.
+
+    A shell script counts only if it has crm or pcs commands. Other files easily match Heartbeat's weak patterns, so a
+    Heartbeat file must also have its usual name, unless it is ``alone`` (no other cluster's file was given).
+    """
+    if is_script(source):
+        return kind.name in ("crm", "pcs")
+    if kind.name == "corosync.conf" and not alone and not _TOTEM.search(source.text):
+        return False  # e.g. service.d/pcmk, which supplements corosync.conf
+    return (alone or isinstance(source, DocumentExcerpt) or kind.name not in _WEAK_KINDS
+            or kind.name in PurePosixPath(source.name).name.lower())
+
+
+def _matches_enough_lines(kind: FileKind, source: Source, text: str) -> bool:
+    """Return False for prose in which fewer than half of the lines match the pattern of a Heartbeat file."""
+    if kind.name not in _PROSE_LIKE_KINDS or kind.name in PurePosixPath(source.name).name.lower():
+        return True
+    lines = [line for line in text.splitlines() if line.strip()]
+    return 2 * sum(bool(kind.pattern.match(line)) for line in lines) >= len(lines)
+
+
+def tool_that_printed(text: str) -> str:
+    """Return the name of the cluster tool whose output ``text`` is, or ""."""
+    return next((tool for tool, pattern in _TOOL_OUTPUT.items() if re.search(pattern, text, re.MULTILINE)), "")
+
+
+def _detect_xml_kind(source: Source) -> FileKind:
+    xml_kinds = [kind for kind in file_kinds() if kind.tags]
+    try:
+        root = parse_xml(source).tag
+    except FencelineError:
+        first_tag = _FIRST_TAG.match(source.text)
+        if source.text.lstrip().startswith("<?xml") or (first_tag and any(first_tag[1] in kind.tags for kind in xml_kinds)):
+            raise
+        # e.g. Apache's <Location /status>, or <?php
+        raise UnrecognisedError(source.name, "neither XML nor a cluster configuration file") from None
+    for kind in xml_kinds:
+        if root in kind.tags:
+            return kind
+    if root in ("resources", "constraints", "crm_config", "nodes", "status", "rsc_defaults", "op_defaults"):
+        raise FencelineError(f"{source.name}: <{root}> is a part of a CIB: give the whole CIB (cibadmin --query > cib.xml)")
+    if root in ("crm_mon", "pacemaker-result"):
+        raise FencelineError(f"{source.name} is the output of crm_mon, not a configuration: give the CIB (cibadmin --query > cib.xml on one node)")
+    raise UnrecognisedError(source.name, "an XML document", f": <{root}> is neither "
+                            + " nor ".join(kind.label or f"a {kind.name}" for kind in xml_kinds))
+
+
+def _without_comments(text: str) -> str:
+    """Return ``text`` with its comment lines blanked."""
+    return re.sub(r"^[ \t]*[#!].*$", "", text, flags=re.MULTILINE)

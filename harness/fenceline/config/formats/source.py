@@ -1,0 +1,200 @@
+"""Read configuration files, and map their lines to locations for messages."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path, PurePosixPath
+
+from fenceline.config.formats.limits import MAX_FILE_BYTES, MAX_LINES, MIB, Allowance, InputLimitError
+from fenceline.core.errors import FencelineError
+
+_TEMPLATE_SUFFIXES = (".j2", ".jinja", ".jinja2", ".erb", ".epp", ".tmpl", ".tpl")
+_ENCODING = re.compile(rb"""\s*<\?xml[^>]*?encoding\s*=\s*["']([A-Za-z0-9._-]+)["']""")
+#: The byte order marks of UTF-16.
+UTF16_BOMS = (b"\xff\xfe", b"\xfe\xff")
+#: ANSI colour codes, which crm prints on a terminal or when colours are forced.
+_COLOURS = re.compile(r"\x1b\[[0-9;]*m|\x1b\(B")
+#: Typographic quotes, and option hyphens that a word processor turned into a dash.
+_TYPOGRAPHIC_QUOTES = re.compile(r"[“”„]([^“”„\"\n]*)[“”„]|(?<=[\s=])[‘’]([^‘’'\n]*)[‘’]")
+_TYPOGRAPHIC_DASH = re.compile(r"(?<=\s)[–—](?=(\w\s)|[a-z])")
+#: A byte that is not valid UTF-8, after decoding with surrogateescape.
+_INVALID_BYTE = re.compile("[\udc80-\udcff]")
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """The text of one file, with the ``name`` that messages use for it."""
+
+    name: str
+    text: str
+
+    def at(self, line: int) -> str:
+        """Return the location of ``line`` as ``name:line``."""
+        return f"{self.name}:{line}"
+
+    def line_of(self, offset: int) -> int:
+        """Return the number (from 1) of the line that contains the character at ``offset``."""
+        return self.text.count("\n", 0, offset) + 1
+
+
+@dataclass(frozen=True, slots=True)
+class JoinedSource(Source):
+    """Several files, ``parts``, concatenated into one text."""
+
+    parts: tuple[Source, ...]
+
+    def at(self, line: int) -> str:
+        """Return the location of ``line`` in the part that it came from."""
+        for part in self.parts:
+            count = len(part.text.splitlines())
+            if line <= count or part is self.parts[-1]:
+                return part.at(line)
+            line -= count
+        return self.name
+
+
+@dataclass(frozen=True, slots=True)
+class SplicedSource(Source):
+    """A text whose lines come from other locations, such as a file with its includes expanded.
+
+    Attributes:
+        locations: The original location of each line.
+        unknown: (line, variable name) for each value that is known only at run time, in a file that a script writes.
+            The text has ``$name`` there.
+    """
+
+    locations: tuple[str, ...]
+    unknown: tuple[tuple[int, str], ...] = field(default=(), kw_only=True)
+
+    def at(self, line: int) -> str:
+        """Return the original location of ``line``."""
+        return self.locations[line - 1] if 0 < line <= len(self.locations) else self.name
+
+
+@dataclass(frozen=True, slots=True)
+class UnusableDocument(Source):
+    """A document from which no configuration can be extracted, for the given ``reason``."""
+
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
+class DocumentExcerpt(SplicedSource):
+    """Code blocks extracted from the document ``page``, where they begin at ``start_lines``."""
+
+    page: str
+    start_lines: tuple[int, ...]
+
+
+def join_sources(sources: Sequence[Source]) -> Source:
+    """Concatenate ``sources`` into one."""
+    if len(sources) == 1:
+        return sources[0]
+    text = "".join("".join(f"{line}\n" for line in source.text.splitlines()) for source in sources)
+    return JoinedSource(", ".join(source.name for source in sources), text, tuple(sources))
+
+
+def splice_lines(source: Source, lines: Iterable[tuple[str, str]]) -> Source:
+    """Return ``source`` with its includes expanded to ``lines``, which are (text, location).
+
+    Raises:
+        InputLimitError: If the includes multiply beyond ``MAX_LINES`` or ``MAX_FILE_BYTES``.
+    """
+    excess = (f"its includes expand to more than {MAX_LINES:,} lines or {MAX_FILE_BYTES // MIB} MiB: include each file "
+              "only once")
+    line_count, size = Allowance(source.text.count("\n") + MAX_LINES, excess), Allowance(MAX_FILE_BYTES, excess)
+    texts, locations = [], []
+    for text, location in lines:
+        line_count.spend(1, source.name)
+        size.spend(len(text), source.name)
+        texts.append(f"{text}\n")
+        locations.append(location)
+    if len(texts) == len(source.text.splitlines()):
+        return source
+    return SplicedSource(source.name, "".join(texts), tuple(locations))
+
+
+def find_included(pattern: str, parent: Source, sources: Sequence[Source]) -> list[Source]:
+    """Return the ``sources`` that match an include pattern such as ``/etc/x.d/*.conf``.
+
+    The longest suffix of the pattern that matches anything is used. Files in the folder of ``parent``, the including
+    file, are preferred.
+    """
+    components = [component for component in PurePosixPath(pattern).parts if component not in ("/", "..")]
+    for start in range(len(components)):
+        matches = [source for source in sources if source is not parent and PurePosixPath(source.name).match("/".join(components[start:]))]
+        if matches:
+            siblings = [source for source in matches if PurePosixPath(source.name).is_relative_to(PurePosixPath(parent.name).parent)]
+            return siblings or matches
+    return []
+
+
+def read_source(path: str) -> Source:
+    """Read the file at ``path``.
+
+    The file must be UTF-8 or UTF-16, except that comments may contain any bytes and XML may declare another encoding.
+
+    Raises:
+        FencelineError: If the file is unreadable, a template, or not text.
+    """
+    _reject_template(path)
+    try:
+        with Path(path).open("rb") as file:
+            raw = file.read(MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise FencelineError(f"{path}: {error.strerror}") from error
+    return decode_source(path, raw)
+
+
+def decode_source(path: str, raw: bytes) -> Source:
+    """Decode ``raw``, the content of ``path``; see ``read_source``.
+
+    Raises:
+        FencelineError: If the file is a template, not text, or larger than ``MAX_FILE_BYTES``.
+    """
+    _reject_template(path)
+    if len(raw) > MAX_FILE_BYTES:
+        raise InputLimitError(f"{path} is larger than {MAX_FILE_BYTES // MIB} MiB, the limit for a configuration file: "
+                              "leave it out, or give only the configuration in it")
+    declared = _ENCODING.match(raw)
+    default_encoding = "utf-16" if raw[:2] in UTF16_BOMS else "utf-8-sig"  # what PowerShell's > writes
+    try:
+        text = raw.decode(declared[1].decode() if declared else default_encoding)
+    except LookupError as error:
+        raise FencelineError(f"{path}:1: {error}") from error
+    except UnicodeDecodeError:
+        text = raw.decode("utf-8-sig", errors="surrogateescape")
+        _reject_invalid_bytes(path, text)
+        text = _INVALID_BYTE.sub("\ufffd", text)
+    if "\0" in text:
+        raise FencelineError(f"{path}:{text[:text.index(chr(0))].count(chr(10)) + 1}: a NUL byte: this is not a configuration file")
+    text = _COLOURS.sub("", text).replace("\u00a0", " ")  # no-break spaces, from web pages
+    return Source(path, text if text.lstrip().startswith("<") else _undo_typography(text))
+
+
+def _undo_typography(text: str) -> str:
+    """Replace typographic quotes and dashes with their ASCII forms."""
+    text = _TYPOGRAPHIC_QUOTES.sub(lambda match: f'"{match[1]}"' if match[1] is not None else f"'{match[2]}'", text)
+    return _TYPOGRAPHIC_DASH.sub(lambda match: "-" if match[1] else "--", text)
+
+
+def _reject_template(path: str) -> None:
+    """Raise FencelineError if ``path`` has the suffix of a template."""
+    if path.lower().endswith(_TEMPLATE_SUFFIXES):
+        raise FencelineError(f"{path} is a template (.{path.rpartition('.')[2]}): give the rendered file, as it is on a node")
+
+
+def _reject_invalid_bytes(path: str, text: str) -> None:
+    """Raise FencelineError if a byte outside a comment is not valid UTF-8."""
+    first = text.lstrip()[:1]
+    for match in _INVALID_BYTE.finditer(text):
+        before = text[:match.start()]
+        if first == "<":
+            in_comment = before.rfind("<!--") > before.rfind("-->")
+        else:
+            in_comment = bool(re.search(r"(^|\s)[#!]", before.rpartition("\n")[2]))
+        if not in_comment:
+            line = before.count("\n") + 1
+            raise FencelineError(f"{path}:{line}: byte {len(before.encode(errors='surrogateescape'))} is not valid UTF-8, which is allowed only in comments: convert the file (iconv -f latin1 -t utf-8)")
