@@ -5,7 +5,7 @@ from __future__ import annotations
 from fenceline.core.errors import Timeout
 from fenceline.faults.admin import ManualFencing
 from fenceline.judge.cluster_fs import STOPPING_NS, cluster_fs_losses
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event, good_reply
 from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import assert_promise

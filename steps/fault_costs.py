@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import Cast, made, samples
-from fenceline.judge.demand import hits, legitimate_victims, obstacle
+from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims, exemption_reason
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.model.load import TOPOLOGY_DIR, load_topology
@@ -46,7 +46,7 @@ def excuses(cast: Cast, fault: Any) -> str:
         found.append("left alone, whatever befalls it")
     elif found[0] == "owed":
         hit = frozenset(node for node in topology.preferred_nodes(cast.service)
-                        if hits(topology, cast.service, node, cost, victims))
+                        if affects_service(topology, cast.service, node, cost, victims))
         told = victims if topology.fencing.method != "none" else frozenset()
         found += [f"may be interrupted on {_names(cast, hit)}"] if hit - told else []
     if cost.slower_s:
@@ -63,7 +63,7 @@ def _names(cast: Cast, nodes: frozenset[str]) -> str:
 
 
 def _demand(cast: Cast, cost: Impact) -> str:
-    why = obstacle(cast.topology, cast.service, cost)
+    why = exemption_reason(cast.topology, cast.service, cost)
     return f"not owed ({why})" if why else ""
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import yaml
 
 from fenceline.core.errors import FaultError
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import parse_yaml
 from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.words import given, phrase
@@ -39,8 +39,8 @@ def may_break(context: ScenarioContext, promise: str) -> None:
 
 
 def _expect_break(context: ScenarioContext, promise: str, **how: bool) -> None:
-    if promise not in PROMISES:
-        raise FaultError(PROMISES.unknown_message(promise))
+    if promise not in INVARIANTS:
+        raise FaultError(INVARIANTS.unknown_message(promise))
     context.run.log.record("scenario", None, "expect", {"break": promise, **how})
 
 

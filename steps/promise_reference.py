@@ -6,7 +6,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable
 
-from fenceline.judge.promise import Invariant, promises
+from fenceline.judge.registry import Invariant, all_invariants
 
 _HEAD = """\
 # What a cluster owes: the promises
@@ -29,8 +29,8 @@ which two machines come, is said with `Given the promise "NAME" may break, too`.
 
 def page(known: Iterable[Invariant] | None = None) -> str:
     """The page, of the promises ``known``, or of all that there are here."""
-    rows = [f"| {one.name}{' (**safety**)' if one.safety else ''} | {one.breaks} | "
-            f"{f'`{one.says}`' if one.says else ''} |" for one in (promises() if known is None else known)]
+    rows = [f"| {one.name}{' (**safety**)' if one.safety else ''} | {one.violated_when} | "
+            f"{f'`{one.step_text}`' if one.step_text else ''} |" for one in (all_invariants() if known is None else known)]
     return _HEAD + "\n".join(rows) + "\n"
 
 

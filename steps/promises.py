@@ -1,10 +1,10 @@
-"""Then: every promise, in its own sentence (``fenceline.judge.promise``)."""
+"""Then: every promise, in its own sentence (``fenceline.judge.registry``)."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from fenceline.judge.promise import Invariant, promises
+from fenceline.judge.registry import Invariant, all_invariants
 from fenceline.scenario.needs import needs
 from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.then import assert_promise
@@ -19,6 +19,6 @@ def said(one: Invariant) -> Callable[[ScenarioContext], None]:
     return needs(*one.needs)(step)
 
 
-for _promise in promises():  # pytest-bdd looks for steps among a module's names
-    if _promise.says:
-        then(_promise.says)(said(_promise))
+for _promise in all_invariants():  # pytest-bdd looks for steps among a module's names
+    if _promise.step_text:
+        then(_promise.step_text)(said(_promise))

@@ -11,7 +11,7 @@ from typing import Any
 from pytest_bdd.steps import step_function_context_registry
 
 from fenceline.core.registry import import_recursively
-from fenceline.judge.promise import promises
+from fenceline.judge.registry import all_invariants
 from fenceline.model.stack import STACKS
 from fenceline.scenario.anchors import MOMENTS
 from fenceline.scenario.features import read
@@ -54,7 +54,7 @@ def _general() -> list[tuple[str, str]]:
                     "`management network`; or one by its name: `network \"ring-a\"`"),
         ("SERVICE, LUN, RESOURCE, TOPOLOGY, PINGED", "a name in the topology; a topology that is shipped, or a path"),
         ("DAEMON", "; ".join(f"{kind}: {_code(model.own_daemons)}" for kind, model in STACKS.items())),
-        ("PROMISE", _code(one.name for one in promises())),
+        ("PROMISE", _code(one.name for one in all_invariants())),
         ("MOMENT, LATER_MOMENT", _code(MOMENTS)),
         ("SENTENCE", "any `When`"),
         ("N, PERCENT, COUNT, ...", "a number: `20`, `0.5`"),

@@ -9,7 +9,7 @@ from dataclasses import asdict
 from fenceline.core.errors import ClusterSilent
 from fenceline.faults.software import configurations
 from fenceline.guest import audit
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event, good_reply, is_event, is_fencing
 from fenceline.model.verdict import Outage, Verdict
@@ -306,5 +306,5 @@ def same_configuration(context: ScenarioContext) -> None:
 
 @then(phrase(r'the promise "(?P<promise>[^"]+)" is broken within <seconds>'))
 def promise_broken(context: ScenarioContext, promise: str, seconds: str) -> None:
-    assert promise in PROMISES, PROMISES.unknown_message(promise)
+    assert promise in INVARIANTS, INVARIANTS.unknown_message(promise)
     context.since_fault.broken(promise, float(seconds), lambda: context.judge.asked_finding(promise))

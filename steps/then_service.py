@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.errors import Undecided
-from fenceline.judge.host import host_took
+from fenceline.judge.exemptions.host_load import host_delay_s
 from fenceline.model.event import Event
 from fenceline.model.topology import Service
 from fenceline.scenario.scene import ScenarioContext
@@ -24,7 +24,7 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
     for stamp, seen, asked in interruptions(context, service):
         said = f"{service} was interrupted {(stamp - context.moments.whens_ns) / 1e9:.1f} s after the fault: {seen}"
         waited = (stamp - asked) / 1e9
-        took = host_took(events, asked, stamp)
+        took = host_delay_s(events, asked, stamp)
         assert took > waited / 2, said
         doubt = doubt or (f"{said}; but for {took:.1f} s of the {waited:.1f} s machines that had something to do "
                           "waited for a CPU of the host")

@@ -13,7 +13,7 @@ from pytest_bdd import parsers
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import INVARIANTS
 from fenceline.model.topology import Topology
 from fenceline.scenario.anchors import moment
 from fenceline.scenario.features import plain
@@ -81,8 +81,8 @@ def understand(context: Any, words: Mapping[str, str]) -> None:
             networks(topology, text)
         elif name == "service" and text not in topology.services:
             raise FaultError(f"{topology.name} has no service {text!r}; there are {', '.join(topology.services)}")
-        elif name == "promise" and text not in PROMISES:
-            raise FaultError(PROMISES.unknown_message(text))
+        elif name == "promise" and text not in INVARIANTS:
+            raise FaultError(INVARIANTS.unknown_message(text))
         elif name == "fault" and text not in FAULTS:
             raise FaultError(FAULTS.unknown_message(text))
         elif name in ("moment", "later_moment"):

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import INVARIANTS
 from fenceline.report.matrix import matrix, matrix_text
 
 CHECKOUT = Path(__file__).resolve().parents[1]
@@ -22,7 +22,7 @@ LEAST_TWIN_RUNS = 10
 @pytest.mark.parametrize("feature", sorted((CHECKOUT / "features").rglob("*.feature")), ids=lambda path: path.stem)
 def test_every_promise_that_a_feature_names_is_there(feature):
     named = set(re.findall(r'the promise "([^"]+)"', feature.read_text()))
-    assert named <= set(PROMISES)
+    assert named <= set(INVARIANTS)
 
 
 @pytest.mark.slow

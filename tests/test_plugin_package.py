@@ -22,7 +22,7 @@ CHECK = """
 import json
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.fitting import misfit
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import PROMISES
 from fenceline.model.declared import DAEMONS
 from fenceline.model.load import TopologyError, load_topology, parse_topology, topology_schema
 from fenceline.stacks.offers import offers

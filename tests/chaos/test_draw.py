@@ -19,7 +19,7 @@ from fenceline.chaos.schedule import SERVES_NOW, Action, check, dump_schedule, p
 from fenceline.chaos.survive import Survival, Taken
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
-from fenceline.judge.demand import obstacle
+from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.cost import Impact
 from fenceline.model.load import known_topologies, load_topology
 from fenceline.scenario.anchors import moment
@@ -130,7 +130,7 @@ def test_survivable_leaves_every_service_owed_at_every_moment(topology):
                 joint = Impact()
                 for cost in costs:
                     joint |= cost
-                assert all(obstacle(about, name, joint) is None for name in about.services)
+                assert all(exemption_reason(about, name, joint) is None for name in about.services)
     assert drawn > 15
 
 

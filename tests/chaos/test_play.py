@@ -19,8 +19,8 @@ from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
 from fenceline.judge.evidence import _judge_chaos, _judge_faults
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import build_history
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import build_history
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict
@@ -193,9 +193,9 @@ def test_it_is_invalid_where_nothing_took_effect(stage, tickle, silent, invalid)
     tally = Tally("evidence")
     history = build_history(stage.run.log.events(), stage.cluster.topology)
     _judge_faults(history, tally)
-    assert tally.finding("well").verdict is Verdict.PASS
+    assert tally.result("well").verdict is Verdict.PASS
     _judge_chaos(history, tally)
-    found = tally.finding("well")
+    found = tally.result("well")
     assert (found.verdict is Verdict.INVALID) is invalid
     assert not invalid or "of the 2 actions of the chaos" in found.reason
 
@@ -205,7 +205,7 @@ def test_a_cluster_that_fell_apart_before_any_fault_has_failed_all_the_same():
     log = Log().baseline().ready().add(1, "scenario", None, "chaos", actions=5).off(2, A).end(60)
     tally = Tally("evidence")
     _judge_chaos(build_history(log.events, log.topology), tally)
-    assert tally.finding("well").verdict is Verdict.PASS
+    assert tally.result("well").verdict is Verdict.PASS
     assert log.finding("healthy cluster fences nobody").verdict is Verdict.FAIL
 
 

@@ -10,7 +10,7 @@ from fenceline.cluster.health import problems_of
 from fenceline.cluster.waits import Waits
 from fenceline.core.errors import ClusterError
 from fenceline.faults import make_fault
-from fenceline.judge.told import FAILED_ACTION
+from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.machines.protocol import Power
 from fenceline.stacks.state import MemberState, ResourceState
 

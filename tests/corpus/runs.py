@@ -60,8 +60,8 @@ def judged(archive: Path) -> str:
         for name, text in unpack(archive).items():
             Path(folder, name).write_text(text)
         judgement = judge_folder(folder)
-    passed = [result.check for result in judgement.findings if result.verdict is Verdict.PASS]
+    passed = [result.check for result in judgement.results if result.verdict is Verdict.PASS]
     others = sorted(f"{result.check}: {result.verdict}" + (f" at {result.at_ns} ns" if result.at_ns else "")
-                    for result in judgement.findings if result.verdict is not Verdict.PASS)
+                    for result in judgement.results if result.verdict is not Verdict.PASS)
     outages = [f"{outage.service} down {outage.seconds:.3f} s" for outage in judgement.outages]
     return "; ".join([str(judgement.verdict), f"{len(passed)} checks passed", *others, *outages])

@@ -8,7 +8,7 @@ from fenceline.core.errors import FaultError
 from fenceline.daemons import nfs_server
 from fenceline.faults import make_fault
 from fenceline.guest.seed import Seed
-from fenceline.judge.demand import obstacle
+from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.observe.targets import all_targets
@@ -79,7 +79,7 @@ def test_the_client_is_asked_and_not_the_address():
 
 
 def test_without_its_client_nothing_can_be_told_of_it():
-    assert obstacle(TOPOLOGY, "nfs", Impact(lost=frozenset({"app-01"}))) == "no client (app-01) is left"
+    assert exemption_reason(TOPOLOGY, "nfs", Impact(lost=frozenset({"app-01"}))) == "no client (app-01) is left"
 
 
 def test_no_signal_stops_a_thread_of_the_kernel():

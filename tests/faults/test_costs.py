@@ -12,8 +12,8 @@ import pytest
 
 from fenceline.faults import FAULTS
 from fenceline.judge import build_history, check
-from fenceline.judge.demand import obstacle
-from fenceline.judge.faultlog import serves_clients
+from fenceline.judge.exemptions.survivability import exemption_reason
+from fenceline.judge.timeline.fault_records import serves_clients
 from fenceline.judge.oldlogs import _SAY, old_cost
 from fenceline.model.cost import Impact
 from fenceline.model.event import Event
@@ -36,7 +36,7 @@ def cases(*, owed: bool | None = None) -> tuple:
     owed, if that is said."""
     if owed is not None:
         return tuple((cast, fault, title) for cast, fault, title in cases()
-                     if (obstacle(cast.topology, cast.service, fault.costs(cast.topology)) is None) is owed)
+                     if (exemption_reason(cast.topology, cast.service, fault.costs(cast.topology)) is None) is owed)
     return tuple((cast, fault, f"{where}: {name} {sample}") for name in shipped() for sample in samples(FAULTS[name])
                  for where, cast in CASTS.items() if (fault := made(cast, name, sample)) is not None)
 

@@ -12,7 +12,7 @@ from fenceline.core.clock import HostClock
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault, nfs
 from fenceline.judge import build_history
-from fenceline.judge.impairment import impairments
+from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.storage.nfs.model import Nfs
 from fenceline.storage.nfs.server import PORT
@@ -162,6 +162,6 @@ def test_the_port_is_that_of_the_packets_and_of_exports_options():
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
 def test_it_hits_what_is_on_the_server_and_no_node(name):
     log = logs.Log(TOPOLOGY).fault(5, name, cost=make_fault(name).costs(TOPOLOGY), healed=9).end(12)
-    costs = [one.cost for _, one in impairments(build_history(log.events, TOPOLOGY))]
+    costs = [one.impact for _, one in impairment_timeline(build_history(log.events, TOPOLOGY))]
     assert [one.stopped | one.disturbed for one in costs] == [frozenset(), {"web"}, frozenset()]
     assert not costs[1].lost and not costs[1].unfit

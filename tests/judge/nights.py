@@ -132,4 +132,4 @@ class Night(Log):
 
     def broken(self) -> set[str]:
         """The names of all checks that did not pass."""
-        return {one.check for one in judge(self.events, self.topology).findings if one.verdict is not Verdict.PASS}
+        return {one.check for one in judge(self.events, self.topology).results if one.verdict is not Verdict.PASS}

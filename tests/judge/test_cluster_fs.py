@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.cluster_fs import cluster_fs_losses
-from fenceline.judge.history import build_history
-from fenceline.judge.outages import outages
+from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.outages import outages
 from fenceline.judge.verdict import judge
 from fenceline.model.cost import Impact
 from fenceline.model.verdict import Verdict

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import open_matters
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.judge import build_history
 from fenceline.judge.causes import Causes, answer_s
-from fenceline.judge.demand import unfenceable
+from fenceline.judge.exemptions.survivability import unfenceable_nodes
 from fenceline.model.cost import Impact
 from fenceline.model.damage import device_late, pills_lost
 from fenceline.model.fencing import Fencing, Sbd
@@ -262,7 +262,7 @@ def test_what_the_loss_of_most_pills_costs_comes_with_the_disk_that_leaves_too_f
         return log.off(20, B, "watchdog")
     assert judged(log(one), CAUSE).verdict is FAIL
     assert judged(log(one, other), CAUSE).verdict is PASS
-    assert unfenceable(three, one) == frozenset() and unfenceable(three, one | other) == {A, B}
+    assert unfenceable_nodes(three, one) == frozenset() and unfenceable_nodes(three, one | other) == {A, B}
 
 
 @pytest.mark.parametrize(("written", "verdict"), [(12.9, PASS), (13.5, FAIL)])

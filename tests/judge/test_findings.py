@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.findings import CLEAN_GAP_NS, MAX_EVIDENCE, TRUSTED_LATE_NS, Tally, after, overlap
-from fenceline.judge.history import Edge, Ended, Interval
+from fenceline.judge.check_results import CLEAN_GAP_NS, MAX_EVIDENCE, TRUSTED_LATE_NS, Tally, is_after, check_overlap
+from fenceline.judge.timeline.history import Edge, Ended, Interval
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 
@@ -25,7 +25,7 @@ GAP, LATE = CLEAN_GAP_NS, TRUSTED_LATE_NS
     ((0, 0), (GAP - LATE - 1, GAP), None),  # too uncertain
 ])
 def test_after(end, start, expected):
-    assert after(Edge(*end), Edge(*start)) is expected
+    assert is_after(Edge(*end), Edge(*start)) is expected
 
 
 def held(start: tuple[int, int], end: tuple[int, int] | None = None) -> Interval:
@@ -50,7 +50,7 @@ def held(start: tuple[int, int], end: tuple[int, int] | None = None) -> Interval
     (held((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), held((0, 0), (GAP, GAP)), PASS, 2 * GAP),
 ])
 def test_overlap(one, other, expected, at):
-    assert overlap(one, other) == (expected, at)
+    assert check_overlap(one, other) == (expected, at)
 
 
 def test_the_worst_decides_and_of_those_the_first():
@@ -58,7 +58,7 @@ def test_the_worst_decides_and_of_those_the_first():
     tally.add(UNKNOWN, 1, "early")
     tally.add(FAIL, 5, "late")
     tally.add(FAIL, 3, "soon")
-    finding = tally.finding("fine")
+    finding = tally.result("fine")
     assert (finding.verdict, finding.at_ns, finding.reason) == (FAIL, 3, "soon; late")
 
 
@@ -67,7 +67,7 @@ def test_many_reasons_are_counted(count, reason):
     tally = Tally("x")
     for number in range(count):
         tally.add(FAIL, number, "a")
-    assert tally.finding("fine").reason == reason
+    assert tally.result("fine").reason == reason
 
 
 def test_evidence_is_each_event_once_and_a_dozen_at_most():
@@ -75,4 +75,4 @@ def test_evidence_is_each_event_once_and_a_dozen_at_most():
     for number in range(20):
         event = Event(number, "guest", "n", "mount")
         tally.add(FAIL, number, "a", event, event, None)
-    assert [item["t_ns"] for item in tally.finding("").evidence] == list(range(MAX_EVIDENCE))
+    assert [item["t_ns"] for item in tally.result("").evidence] == list(range(MAX_EVIDENCE))

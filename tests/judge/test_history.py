@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import build_history
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import Edge, Ended, History
-from fenceline.judge.impairment import impairments
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import Edge, Ended, History
+from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.model.cost import Impact
 from tests.judge.logs import MOUNT, PORT, VIP, A, B, Log, ns
 
@@ -162,10 +162,10 @@ def test_a_reset_is_over_when_its_machine_is_back_though_it_was_off_for_no_time(
     none)."""
     log = Log().fault(10, "reset", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.off(10, A, "reset").power(10, A, "on").quorum(14, A, True, A, B)
-    assert [record.over_ns for record in fault_records(history(log))] == [ns(14)]
-    assert impairments(history(log))[-1][1].cost.lost == frozenset()
+    assert [record.ended_ns for record in fault_records(history(log))] == [ns(14)]
+    assert impairment_timeline(history(log))[-1][1].impact.lost == frozenset()
 
 
 def test_what_has_one_stamp_keeps_its_order():
     found = history(Log().off(10, A, "reset").power(10, A, "on"))
-    assert [event.kind for event in found.kinds("power.on", "power.off")] == ["power.off", "power.on"]
+    assert [event.kind for event in found.events_of("power.on", "power.off")] == ["power.off", "power.on"]

@@ -6,7 +6,7 @@ import dataclasses
 
 import pytest
 
-from fenceline.judge.host import host_took, starved
+from fenceline.judge.exemptions.host_load import host_delay_s, longest_starvation_s
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, ns
@@ -29,7 +29,7 @@ def test_of_each_second_what_the_longest_waited_and_no_more_than_it_has():
     log.add(15, "client", None, "observer.stall", seconds=9.0)
 
     def took(begin, end):
-        return round(host_took(log.events, ns(begin), ns(end)), 6)
+        return round(host_delay_s(log.events, ns(begin), ns(end)), 6)
     assert took(0, 10) == 5.0  # not the sum of them: a failover waits for one at a time
     assert took(10, 20) == 10.0
     assert took(20, 30) == took(30, 40) == took(5, 5) == 0.0
@@ -159,8 +159,8 @@ def test_after_a_fault_too(check, host, verdict):
 
 def test_starved_is_the_longest_at_a_time():
     log = waited(waited(waited(Log(), 0, 3, 0.6, 0.2), 3, 5, 0.4, 0.9), 5, 6, 0.5, 3.0)
-    assert starved(log.events, ns(0), ns(10)) == pytest.approx({A: 1.8, B: 2.8})
-    assert starved(log.events, ns(5.5), ns(10)) == pytest.approx({A: 0.5, B: 1.0})
+    assert longest_starvation_s(log.events, ns(0), ns(10)) == pytest.approx({A: 1.8, B: 2.8})
+    assert longest_starvation_s(log.events, ns(5.5), ns(10)) == pytest.approx({A: 0.5, B: 1.0})
 
 
 def test_a_log_from_before_is_judged_as_before():

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from fenceline.faults import make_fault
-from fenceline.judge import build_history, survivable
-from fenceline.judge.demand import legitimate_victims, obstacle
-from fenceline.judge.impairment import impairments
+from fenceline.judge import build_history, is_survivable
+from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
+from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.judge.settling import open_matters
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
@@ -35,7 +35,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
     (topology(3, policy="qdevice", algorithm="lms"), {"off": ["qd-01"]}, True),
 ])
 def test_survivable(about, out, expected):
-    assert survivable(about, **out) is expected
+    assert is_survivable(about, **out) is expected
 
 
 def test_a_restricted_domain_must_keep_a_node():
@@ -43,15 +43,15 @@ def test_a_restricted_domain_must_keep_a_node():
     domain = about.services["web"].domain.model_copy(update={"nodes": (A,), "restricted": True})
     web = about.services["web"].model_copy(update={"domain": domain})
     about = about.model_copy(update={"services": {"web": web}})
-    assert not survivable(about, off=[A])
-    assert survivable(about, off=[B])
+    assert not is_survivable(about, off=[A])
+    assert is_survivable(about, off=[B])
 
 
 def test_a_node_that_cannot_be_fenced_blocks():
     cost = Impact(lost=frozenset({A}), unfenceable=frozenset({A}))
-    assert "can't be fenced" in obstacle(topology(2), "web", cost)
-    assert obstacle(topology(2, fencing="none"), "web", cost) is None
-    assert obstacle(topology(2), "web", Impact(unfenceable=frozenset({A}))) is None
+    assert "can't be fenced" in exemption_reason(topology(2), "web", cost)
+    assert exemption_reason(topology(2, fencing="none"), "web", cost) is None
+    assert exemption_reason(topology(2), "web", Impact(unfenceable=frozenset({A}))) is None
 
 
 @pytest.mark.parametrize(("what", "build", "lost"), [
@@ -89,7 +89,7 @@ def test_a_node_that_cannot_be_fenced_blocks():
 ])
 def test_who_is_lost_at_the_end(what, build, lost):
     log = build(Log().baseline())
-    assert sorted(impairments(build_history(log.events, log.topology))[-1][1].cost.lost) == lost.split()
+    assert sorted(impairment_timeline(build_history(log.events, log.topology))[-1][1].impact.lost) == lost.split()
 
 
 def base(nodes: int = 2) -> Log:
@@ -411,7 +411,7 @@ def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), *
     ("a network that shakes", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
 ])
 def test_what_is_owed_and_who_may_be_fenced(what, about, cost, owed, victims):
-    assert (obstacle(about, "web", cost) is None) is owed
+    assert (exemption_reason(about, "web", cost) is None) is owed
     assert legitimate_victims(about, cost) == victims
 
 
@@ -419,7 +419,7 @@ def test_what_is_owed_and_who_may_be_fenced(what, about, cost, owed, victims):
 @pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
 def test_a_node_that_is_out_of_files_or_processes_needs_another_one_to_take_over(name, others, owed):
     """Found by chaos: the standby's Pacemaker was stopped, and the service was demanded of who could open no file."""
-    assert (obstacle(topology(2), "web", make_fault(name, node=A).costs(topology(2)) | others) is None) is owed
+    assert (exemption_reason(topology(2), "web", make_fault(name, node=A).costs(topology(2)) | others) is None) is owed
 
 
 def left_alone(**cost) -> Log:

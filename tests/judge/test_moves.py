@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fenceline.judge import build_history
-from fenceline.judge.stints import Lost, interruptions
+from fenceline.judge.timeline.ownership import LostBy, interruptions
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -512,8 +512,8 @@ def test_a_file_system_that_stood_still_for_long_may_be_started_again(back, verd
 def test_interruptions_tell_from_where_to_where_and_how():
     log = moved(mended(away(), 30, B), 50, B, A).end(120)
     found = list(interruptions(build_history(log.events, log.topology), "web"))
-    assert [(one.old, one.new, one.how) for one in found] == [
-        (A, B, Lost.OFF), (B, B, Lost.RELEASED), (B, A, Lost.RELEASED)]
+    assert [(one.old_owner, one.new_owner, one.how) for one in found] == [
+        (A, B, LostBy.OFF), (B, B, LostBy.RELEASED), (B, A, LostBy.RELEASED)]
     assert [log.topology and round((one.end_ns - one.begin_ns) / 1e9, 1) for one in found] == [4.0, 2.0, 5.0]
 
 

@@ -7,9 +7,9 @@ import time
 import pytest
 
 from fenceline.core.clock import SECOND
-from fenceline.judge import build_history, outages
-from fenceline.judge.outages import PHASES
-from fenceline.judge.requests import Request, lost_gaps
+from fenceline.judge import build_history; from fenceline.judge.timeline import outages
+from fenceline.judge.timeline.outages import PHASES
+from fenceline.judge.timeline.requests import Request, outage_gaps
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Outage
 from tests.judge.logs import SAN, A, B, Log, green, ns
@@ -217,11 +217,11 @@ def test_linear_enough_for_a_long_log():
 
 
 def test_what_may_be_off_by_its_whole_length_is_told_as_no_outage():
-    from fenceline.judge import certain
+    from fenceline.judge import certain_outages
     from fenceline.model.verdict import Outage
     found = [Outage("web", 0, 7, seconds, error) for seconds, error in ((0.016, 0.02), (0.5, 0.5), (0.5, 0.4999))]
     open_one = Outage("web", 0, None, 0.1, 5.0)
-    assert certain([*found, open_one]) == (found[2], open_one)
+    assert certain_outages([*found, open_one]) == (found[2], open_one)
 
 
 def test_the_last_answer_may_come_at_the_moment_at_which_its_director_loses_its_power():
@@ -245,5 +245,5 @@ def test_hours_of_lost_packets_are_judged_in_no_time():
     requests += [Request(n * SECOND, (n + 60) * SECOND, False, None) for n in range(1, 1900)]
     requests.sort(key=lambda request: request.t_ns)
     began = time.process_time()
-    assert len(lost_gaps(requests, 2000 * SECOND)) == 1899
+    assert len(outage_gaps(requests, 2000 * SECOND)) == 1899
     assert time.process_time() - began < 2  # it was 5 s

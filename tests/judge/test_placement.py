@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.demand import obstacle
+from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -87,10 +87,10 @@ def test_apart(what, build, verdict):
 
 def test_who_must_be_apart_from_another_makes_room_on_the_last_node():
     about, lost = apart().topology, Impact(lost=frozenset({A}))
-    assert obstacle(about, "app", Impact()) is None
-    assert obstacle(about, "app", lost) == f"{B} alone is left, and is for web, which it must be apart from"
-    assert obstacle(about, "app", lost | Impact(stopped=frozenset({"web"}))) is None, "nobody else wants it"
-    assert obstacle(about, "web", lost) is None
+    assert exemption_reason(about, "app", Impact()) is None
+    assert exemption_reason(about, "app", lost) == f"{B} alone is left, and is for web, which it must be apart from"
+    assert exemption_reason(about, "app", lost | Impact(stopped=frozenset({"web"}))) is None, "nobody else wants it"
+    assert exemption_reason(about, "web", lost) is None
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [

@@ -6,31 +6,31 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.judge.findings import Tally
-from fenceline.judge.promise import PROMISES, promise, promises
+from fenceline.judge.check_results import Tally
+from fenceline.judge.registry import INVARIANTS, invariant, all_invariants
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
 from fenceline.steps.promise_reference import page
 from tests.judge.logs import A, green
 
-OWN = [one for one in promises() if one.check.__module__.startswith("fenceline.")]
+OWN = [one for one in all_invariants() if one.check.__module__.startswith("fenceline.")]
 
 
 def no_second_coffee(history):
     tally = Tally("no second coffee")
-    cups = history.kinds("coffee")
+    cups = history.events_of("coffee")
     for cup in cups[1:]:
         tally.add(Verdict.FAIL, cup.t_ns, f"{cup.node} had another cup at {history.at(cup.t_ns)}", cup)
-    return tally.finding(f"{len(cups)} cups")
+    return tally.result(f"{len(cups)} cups")
 
 
 @pytest.fixture
 def coffee(monkeypatch):
     """A house with a promise more, that is one of safety."""
-    PROMISES.load()
-    monkeypatch.setattr(PROMISES, "_there", dict(PROMISES._items))
-    promise("no second coffee", order=15, safety=True, says="nobody had a second coffee",
-            breaks="somebody had two cups")(no_second_coffee)
+    INVARIANTS.load()
+    monkeypatch.setattr(INVARIANTS, "_there", dict(INVARIANTS._items))
+    invariant("no second coffee", order=15, safety=True, step_text="nobody had a second coffee",
+            violated_when="somebody had two cups")(no_second_coffee)
 
 
 def verdict(log):
@@ -66,7 +66,7 @@ def test_it_may_break_or_not(coffee):
 
 def test_a_name_can_be_had_once(coffee):
     with pytest.raises(TypeError, match="the promise 'single mount' is there twice"):
-        promise("single mount", order=1, breaks="x")(no_second_coffee)
+        invariant("single mount", order=1, violated_when="x")(no_second_coffee)
 
 
 def test_it_is_on_the_page(coffee):
@@ -79,5 +79,5 @@ def test_the_page_is_up_to_date():
 
 
 def test_each_says_when_it_breaks_and_has_a_place_of_its_own():
-    assert all(one.breaks for one in OWN)
+    assert all(one.violated_when for one in OWN)
     assert len({one.order for one in OWN}) == len(OWN)

@@ -4,8 +4,8 @@ import pytest
 
 from fenceline.faults import make_fault
 from fenceline.judge import build_history
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.impairment import impairments
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.judge.settling import open_matters
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
@@ -28,7 +28,7 @@ def log(holder: str | None, cut: str = SECOND) -> Log:
 def victims(log: Log) -> frozenset[str]:
     history = build_history(log.end(60).events, log.topology)
     assert len(fault_records(history))
-    return impairments(history)[-1][1].victims
+    return impairment_timeline(history)[-1][1].victims
 
 
 @pytest.mark.parametrize(("what", "build", "may_be_fenced"), [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import Matter, detection_s, open_matters, tells
 from fenceline.model.load import load_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology

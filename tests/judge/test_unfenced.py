@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.faults.admin import FencingOff
 from fenceline.faults.software import ComponentStop
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import open_matters
 from fenceline.judge.unfenced import unfenced
 from fenceline.model.cost import Impact

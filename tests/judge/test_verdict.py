@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 
-from fenceline.judge import PROMISES, judge, judge_folder, judgement_to_json, load_run
+from fenceline.judge import INVARIANTS, judge, judge_folder, judgement_to_json, load_run
 from fenceline.model.load import dump_topology
 from fenceline.model.verdict import Judgement, Verdict
 from tests.judge.logs import A, B, Log, green, ns, topology
@@ -23,7 +23,7 @@ def judged(log: Log) -> Judgement:
 
 
 def verdicts(judgement: Judgement) -> dict[str, Verdict]:
-    return {finding.check: finding.verdict for finding in judgement.findings}
+    return {finding.check: finding.verdict for finding in judgement.results}
 
 
 def without(log: Log, *kinds: str, node: str | None = None) -> Log:
@@ -57,7 +57,7 @@ def test_the_green_run_is_green():
     judgement = judged(green())
     assert judgement.verdict is PASS, judgement.reason
     assert judgement.reason == "every promise was kept"
-    assert set(verdicts(judgement)) == {"evidence", *PROMISES, "steps"}
+    assert set(verdicts(judgement)) == {"evidence", *INVARIANTS, "steps"}
     assert set(verdicts(judgement).values()) == {PASS}
 
 
@@ -119,7 +119,7 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
 @pytest.mark.parametrize(("what", "mutate", "check", "verdict"), MUTATIONS, ids=[item[0] for item in MUTATIONS])
 def test_every_mutation_of_the_green_run_is_found(what, mutate, check, verdict):
     judgement = judged(mutate(green()))
-    assert verdicts(judgement)[check] is verdict, [f for f in judgement.findings if f.verdict is not PASS]
+    assert verdicts(judgement)[check] is verdict, [f for f in judgement.results if f.verdict is not PASS]
     assert judgement.verdict is not PASS
     if verdict is not UNKNOWN:
         assert judgement.verdict is verdict, judgement.reason
@@ -168,7 +168,7 @@ def test_precedence(mutations, verdict, reason):
     assert reason in judgement.reason
 
 
-@pytest.mark.parametrize("check", list(PROMISES))
+@pytest.mark.parametrize("check", list(INVARIANTS))
 def test_a_break_that_is_expected_and_does_not_come_fails(check):
     judgement = judged(green().expect_break(check))
     assert judgement.verdict is FAIL
@@ -181,7 +181,7 @@ def test_a_break_that_is_expected_and_comes_passes():
         log.expect_break(name)
     judgement = judged(log)
     assert judgement.verdict is PASS, judgement.reason
-    mount = next(finding for finding in judgement.findings if finding.check == "single mount")
+    mount = next(finding for finding in judgement.results if finding.check == "single mount")
     assert mount.reason.startswith("broken as expected: /srv/www was mounted on two nodes")
     assert mount.evidence
 

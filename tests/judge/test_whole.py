@@ -100,7 +100,7 @@ def test_what_the_healing_cost_is_no_failover_time_but_must_be_in_time():
     assert judgement.figures["longest_outage_s"] == 0.0 and judgement.figures["outages"] == 0
     assert judgement.figures["healing_outage_s"] == pytest.approx(2, abs=0.1)
     late = judge(log(40).events, topology())
-    assert {finding.check: finding.verdict for finding in late.findings}["liveness at the end"] is FAIL
+    assert {finding.check: finding.verdict for finding in late.results}["liveness at the end"] is FAIL
 
 
 def test_the_figures_say_how_long_the_end_took():

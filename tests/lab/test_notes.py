@@ -52,7 +52,7 @@ def played() -> logs.Log:
 
 
 def failed(events: list[Event]) -> set[str]:
-    return {one.check for one in judge(events, logs.topology()).findings if one.verdict is Verdict.FAIL}
+    return {one.check for one in judge(events, logs.topology()).results if one.verdict is Verdict.FAIL}
 
 
 def test_without_a_note_it_is_all_owed():

@@ -270,7 +270,7 @@ class TestRequests:
         with suppress(control.Refused):
             control.ask(entry, "heal", fault="all")
 
-    def kinds(self, entry: control.Standing) -> list[str]:
+    def events_of(self, entry: control.Standing) -> list[str]:
         """Those in the file, once its writer has caught up."""
         path, count = Path(entry.run) / "events.jsonl", control.ask(entry, "status")["events"]
         eventually(lambda: path.read_text().count("\n") >= count)
@@ -301,7 +301,7 @@ class TestRequests:
         assert [fault["id"] for fault in control.ask(entry, "heal", fault=str(first))] == [first]
         assert [fault["id"] for fault in control.ask(entry, "heal", fault="itch")] == [first + 1]
         assert control.ask(entry, "heal", fault="all") == []
-        assert "fault.healed" in self.kinds(entry)
+        assert "fault.healed" in self.events_of(entry)
 
     def test_an_unconfirmed_fault_is_refused_and_stays_to_be_healed(self, entry):
         with pytest.raises(control.Refused, match="took no effect: san-01 does not feel it"):
@@ -330,10 +330,10 @@ class TestRequests:
         ],
     )
     def test_a_slip_of_the_pen_is_refused_before_it_is_in_the_log(self, entry, fault, parameters, error):
-        before = self.kinds(entry).count("fault.begin")
+        before = self.events_of(entry).count("fault.begin")
         with pytest.raises(control.Refused, match=error):
             control.ask(entry, "inject", fault=fault, parameters=parameters)
-        assert self.kinds(entry).count("fault.begin") == before
+        assert self.events_of(entry).count("fault.begin") == before
 
     def test_nonsense_does_not_end_it(self, entry, state):
         with pytest.raises(control.Refused, match="not a request"):

@@ -131,7 +131,7 @@ class World:
     def listen(self, *event) -> None:
         self.told.append(event)
 
-    def kinds(self) -> list[str]:
+    def events_of(self) -> list[str]:
         return [kind for _, kind, _, _ in self.told]
 
     def stamp(self, kind: str) -> int:
@@ -303,7 +303,7 @@ def test_it_is_off_until_it_is_started(world):
     before = world.clock.now_ns()
     world.start()
     after = world.clock.now_ns()
-    assert world.machine.power() is Power.ON and world.kinds() == ["power.on"]
+    assert world.machine.power() is Power.ON and world.events_of() == ["power.on"]
     assert before <= world.stamp("power.on") <= after
     world.executes()
     assert all(world.stamp("power.on") <= spoke for spoke in world.spoke_at())  # before that it did not execute
@@ -316,7 +316,7 @@ def test_what_runs_is_not_started_again(world):
     world.machine.pause()
     with pytest.raises(MachineError, match="rs-01 is running already"):
         world.machine.start()
-    assert world.kinds() == ["power.on", "power.paused"]
+    assert world.events_of() == ["power.on", "power.paused"]
 
 
 def test_a_power_cut(world):
@@ -329,7 +329,7 @@ def test_a_power_cut(world):
     if world.has_guest:
         world.until(lambda: world.read() is None)  # its line ends with it
         assert all(spoke <= stamp for spoke in world.spoke_at())  # after that nothing executed
-    assert world.machine.power_off("again") == stamp and world.kinds() == ["power.on", "power.off"]
+    assert world.machine.power_off("again") == stamp and world.events_of() == ["power.on", "power.off"]
 
 
 def test_a_pause(world):
@@ -346,7 +346,7 @@ def test_a_pause(world):
     slept = (world.stamp("power.paused"), world.stamp("power.resumed"))
     assert not [spoke for spoke in world.spoke_at() if slept[0] < spoke < slept[1]]
     world.machine.resume()
-    assert world.kinds() == ["power.on", "power.paused", "power.resumed"]
+    assert world.events_of() == ["power.on", "power.paused", "power.resumed"]
 
 
 def test_the_power_of_a_paused_machine_can_be_cut(world):
@@ -405,7 +405,7 @@ def test_a_panic(world):
         assert all(spoke <= world.stamp("power.off") for spoke in world.spoke_at())
     world.start()
     world.executes()
-    assert world.kinds() == ["power.on", "power.off", "power.on"]
+    assert world.events_of() == ["power.on", "power.off", "power.on"]
 
 
 def test_what_sleeps_can_not_panic(world):
@@ -448,7 +448,7 @@ def test_stamps_go_one_way(world):
         step()
     stamps = [begin, *(stamp for _, _, stamp, _ in world.told), world.clock.now_ns()]
     assert all(one <= next_one for one, next_one in itertools.pairwise(stamps))
-    assert world.kinds() == ["power.on", "power.paused", "power.resumed", "power.off", "power.on", "power.paused",
+    assert world.events_of() == ["power.on", "power.paused", "power.resumed", "power.off", "power.on", "power.paused",
                              "power.off", "power.on", "power.off"]
 
 
@@ -457,7 +457,7 @@ def held(world, seconds: float) -> None:
     world.machine.close()
     world.machine = world.driver.create(replace(world.machine.spec, boot_time=seconds))
     world.machine.start()
-    assert world.kinds() == ["power.on"], "the first time is not held"
+    assert world.events_of() == ["power.on"], "the first time is not held"
     world.machine.power_off()
     world.told.clear()
 
@@ -469,15 +469,15 @@ def test_a_power_on_takes_its_time(world):
     with world.machine.lock:  # nothing begins while we look
         world.machine.start()
         assert world.machine.power() is Power.ON, "as its fencing device says"
-        assert world.kinds() == []
+        assert world.events_of() == []
         with pytest.raises(MachineError, match="running already"):
             world.machine.start()
-    world.until(lambda: world.kinds() == ["power.on"])
+    world.until(lambda: world.events_of() == ["power.on"])
     assert world.stamp("power.on") - before >= 0.3e9
     with world.machine.lock:
         world.machine.reset()
-        assert world.kinds() == ["power.on", "power.off"] and world.machine.power() is Power.ON
-    world.until(lambda: world.kinds()[2:] == ["power.on"])
+        assert world.events_of() == ["power.on", "power.off"] and world.machine.power() is Power.ON
+    world.until(lambda: world.events_of()[2:] == ["power.on"])
 
 
 @pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
@@ -485,11 +485,11 @@ def test_a_power_cut_ends_a_power_on(world):
     held(world, 600)
     world.machine.start()
     world.machine.power_off("fence")
-    assert world.machine.power() is Power.OFF and world.kinds() == [], "nothing had executed"
+    assert world.machine.power() is Power.OFF and world.events_of() == [], "nothing had executed"
     world.machine.start()
     assert world.machine.power() is Power.ON
     world.machine.close()
-    assert world.machine.power() is Power.OFF and world.kinds() == []
+    assert world.machine.power() is Power.OFF and world.events_of() == []
 
 
 @pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
@@ -501,8 +501,8 @@ def test_a_watchdog_resets_a_machine_that_hangs(world):
         world.machine.resume()
     world.machine.pause(0.6)  # the one before it has been fed, and bites no more
     before = world.stamp("power.paused")
-    world.until(lambda: "power.on" in world.kinds())
-    assert world.kinds() == ["power.paused", "power.resumed", "power.paused", "power.off", "power.on"]
+    world.until(lambda: "power.on" in world.events_of())
+    assert world.events_of() == ["power.paused", "power.resumed", "power.paused", "power.off", "power.on"]
     assert {"why": "watchdog"} in [data for _, kind, _, data in world.told if kind == "power.off"]
     assert world.stamp("power.off") - before >= 0.6e9
 
@@ -512,13 +512,13 @@ def test_a_kernel_that_hangs_or_panics_in_its_watchdog_s_reset_is_reset(virtual_
     world = virtual_world
     world.start()
     world.clock.sleep(3)
-    assert world.kinds() == ["power.on"]
+    assert world.events_of() == ["power.on"]
     with world.machine.spec.console.open("ab") as console:
         console.write(b"[   20.6] softdog: Initiating system reboot\n")
     if panics:
         world.machine.panic()
     world.clock.sleep(3)
-    assert world.kinds() == ["power.on", "power.off", "power.on"]
+    assert world.events_of() == ["power.on", "power.off", "power.on"]
     assert world.told[1][3] == {"why": "watchdog"}
     world.leave()
 

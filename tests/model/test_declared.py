@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from fenceline.core.errors import FencelineError
-from fenceline.judge.history import part_key
+from fenceline.judge.timeline.history import resource_key
 from fenceline.judge.instances import exclusive_ports
 from fenceline.model.declared import declare
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, dump_topology, load_topology, parse_topology
@@ -29,7 +29,7 @@ def test_a_daemon_in_a_topology_needs_no_python():
     service = topology.services["web"]
     assert (service.port, service.protocol, service.question) == (6379, "redis", "PING")
     assert service.daemon.process_name == "redis-server" and topology.packages == {"redis-server"}
-    assert part_key(service.daemon) == ("listen", 6379)
+    assert resource_key(service.daemon) == ("listen", 6379)
     assert exclusive_ports(topology) == {6379: "systemd:redis-server of web"}
     assert parse_topology(yaml.safe_load(dump_topology(topology)), "x") == topology
 

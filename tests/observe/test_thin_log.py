@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from fenceline.judge import build_history, judge, outages
+from fenceline.judge import build_history, judge; from fenceline.judge.timeline import outages
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
@@ -105,7 +105,7 @@ def test_who_falls_silent_in_a_quiet_hour_is_told_as_by_the_full_log(kind, node,
     events = [event for event in [*log.events, *steady(0.3, 600, every_ms=100)]
               if (event.kind, event.node) != (kind, node) or not logs.ns(300) < event.t_ns < logs.ns(330)]
     events.sort(key=lambda event: event.t_ns)
-    found = [next(one for one in judge(told, log.topology).findings if one.check == "evidence")
+    found = [next(one for one in judge(told, log.topology).results if one.check == "evidence")
              for told in (events, thinned(events).seal())]
     assert [one.verdict for one in found] == [verdict] * 2, found[1].reason
     assert found[0].at_ns == found[1].at_ns
@@ -117,7 +117,7 @@ def test_to_the_judge_it_is_as_good_as_the_full_one():
     topology = logs.topology()
     wanted, found = outages(build_history(full, topology)), outages(build_history(kept, topology))
     assert wanted and found == wanted  # to the nanosecond, with their phases and bounds
-    verdicts = [{finding.check: (finding.verdict, finding.at_ns) for finding in judge(events, topology).findings}
+    verdicts = [{finding.check: (finding.verdict, finding.at_ns) for finding in judge(events, topology).results}
                 for events in (full, kept)]
     assert verdicts[0] == verdicts[1]
 

@@ -112,4 +112,4 @@ def failed() -> Judgement:
     good = passed()
     bad = CheckResult("single mount", Verdict.FAIL, "/srv/www was mounted on rs-01 and rs-02 from 50.20 s to 51.00 s",
                   at(50.2))
-    return Judgement(Verdict.FAIL, (good.findings[0], bad, *good.findings[2:]), good.outages)
+    return Judgement(Verdict.FAIL, (good.results[0], bad, *good.results[2:]), good.outages)

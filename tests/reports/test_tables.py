@@ -104,8 +104,8 @@ def test_findings_begin_with_the_verdict_and_give_every_reason():
     assert re.search(r"^  PASS +liveness of web +back after 19\.20 s", text, re.MULTILINE)
     cells = Cells(findings_html(judgement))
     rows = [row for row in cells.rows if row]
-    assert [row[:2] for row in rows] == [[str(finding.verdict), finding.check] for finding in judgement.findings]
-    assert [row[2] for row in rows] == [finding.reason for finding in judgement.findings]
+    assert [row[:2] for row in rows] == [[str(finding.verdict), finding.check] for finding in judgement.results]
+    assert [row[2] for row in rows] == [finding.reason for finding in judgement.results]
 
 
 def test_a_run_without_checks_says_so():
@@ -140,8 +140,8 @@ def test_a_line_an_outage_names_the_phases_that_took_time_and_counts_what_it_lea
 
 
 def test_a_pass_says_which_promises_were_to_break():
-    from fenceline.model.verdict import BROKEN_AS_EXPECTED
-    findings = (CheckResult("single mount", Verdict.PASS, f"{BROKEN_AS_EXPECTED}: both"),)
+    from fenceline.model.verdict import VIOLATED_AS_EXPECTED
+    findings = (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)
     assert "broken, as the scenario expected: single mount" in Judgement(Verdict.PASS, findings).reason
 
 

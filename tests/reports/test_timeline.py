@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from fenceline.judge.outages import PHASES
+from fenceline.judge.timeline.outages import PHASES
 from fenceline.model.verdict import CheckResult, Judgement, Phase, Verdict
 from fenceline.report import lanes, palette, timeline
 from fenceline.report.frame import LEFT, RIGHT_EDGE, WIDTH, Frame

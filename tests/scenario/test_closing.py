@@ -10,7 +10,7 @@ import pytest
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.faults import make_fault
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import Matter
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock

@@ -10,7 +10,7 @@ from fenceline.core.progress import Progress
 from fenceline.faults import make_fault
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
-from fenceline.model.verdict import BROKEN_AS_EXPECTED, CheckResult, Judgement, Verdict
+from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
 from fenceline.scenario import pool as pool_module
 from fenceline.scenario.pool import ClusterPool, prepare
 from tests.clocks import World
@@ -256,7 +256,7 @@ def test_a_cluster_that_is_not_whole_is_not_prepared(cluster):
 
 @pytest.mark.parametrize("judgement", [
     Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "both"),)),
-    Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, f"{BROKEN_AS_EXPECTED}: both"),)),
+    Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)),
     Judgement(Verdict.BROKEN), Judgement(Verdict.INVALID), Judgement(Verdict.UNKNOWN)])
 def test_a_cluster_whose_promises_were_broken_is_never_used_again(world, judgement):
     cluster = world.acquire()

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent
 from fenceline.judge.expectations import check
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settled import silent_for
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict

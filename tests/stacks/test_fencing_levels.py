@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.demand import has_quorum, unfenceable
+from fenceline.judge.exemptions.survivability import has_quorum, unfenceable_nodes
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology, parse_topology
@@ -76,8 +76,8 @@ def test_pills_behind_a_bmc():
 def test_who_has_a_second_level_can_be_fenced_without_the_first():
     topology = load_topology("web-iscsi-levels")
     bmc, unit = (damage.device_out(topology, "rs-01", device) for device in ("ipmi", "pdu-b"))
-    assert unfenceable(topology, bmc) == unfenceable(topology, unit) == frozenset()
-    assert unfenceable(topology, bmc | unit) == {"rs-01"}
+    assert unfenceable_nodes(topology, bmc) == unfenceable_nodes(topology, unit) == frozenset()
+    assert unfenceable_nodes(topology, bmc | unit) == {"rs-01"}
     assert bmc.fencing_slower == {("rs-01", topology.fencing.timeout)} and not bmc.slower_s
     assert damage.device_out(load_topology("web-iscsi"), "rs-01", "ipmi") == Impact(unfenceable=frozenset({"rs-01"}))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import INVARIANTS
 from fenceline.steps.promises import said
 
 SOON = "0.2"
@@ -24,7 +24,7 @@ def red(step, *arguments, match=None):
 
 def promise(name):
     """The step that says that the promise ``name`` was kept."""
-    return said(PROMISES[name])
+    return said(INVARIANTS[name])
 
 
 def fault_was(stage, seconds_ago: float) -> None:

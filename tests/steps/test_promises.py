@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.errors import Undecided
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import INVARIANTS
 from fenceline.stacks.keepalived.model import Keepalived
 from fenceline.steps import then
 from tests.judge import logs, test_placement
@@ -96,7 +96,7 @@ def test_promise_broken(judged):
 
 
 def test_the_promises_of_the_steps_exist():
-    assert {match.partition(":")[0] for _, match in BROKEN.values()} <= set(PROMISES)
+    assert {match.partition(":")[0] for _, match in BROKEN.values()} <= set(INVARIANTS)
 
 
 def test_outage_at_most(judged):

@@ -17,8 +17,8 @@ from fenceline.chaos.states import followed
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, reports_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -119,7 +119,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     events = context.run.log.events()
     hits = [event.data for event in events if event.kind == "chaos.hit"]
     state, faults = _where(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
-    broken = tuple(finding.check for finding in judgement.findings if finding.verdict is Verdict.FAIL)
+    broken = tuple(finding.check for finding in judgement.results if finding.verdict is Verdict.FAIL)
     return Outcome(
         judgement.verdict, judgement.reason, broken if judgement.verdict is Verdict.FAIL else (),
         str(context.run.folder),
@@ -134,7 +134,7 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
 
 def _where(judgement: Judgement, events: list[Event], topology: Topology) -> tuple[str, tuple[str, ...]]:
     """What the cluster was doing when the first promise broke, and the faults that were in force."""
-    first = next((finding for finding in judgement.findings
+    first = next((finding for finding in judgement.results
                   if finding.verdict is Verdict.FAIL and finding.at_ns is not None), None)
     if first is None:
         return "", ()

@@ -13,7 +13,7 @@ from fenceline.chaos.schedule import Action, Schedule, resolved, service_of
 from fenceline.chaos.sentence import Speaker
 from fenceline.faults import FAULTS, lasts, make_fault
 from fenceline.faults.claims import Once
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.registry import INVARIANTS
 from fenceline.model.topology import Topology
 
 
@@ -62,8 +62,8 @@ def _title(schedule: Schedule, speaker: Speaker, promise: str) -> str:
 
 def _then(promise: str) -> str:
     """The promise's own sentence; every promise is judged in any case."""
-    known = PROMISES.get(promise)
-    return known.says if known is not None and known.says else "the cluster is whole again within 300 seconds"
+    known = INVARIANTS.get(promise)
+    return known.step_text if known is not None and known.step_text else "the cluster is whole again within 300 seconds"
 
 
 def said(action: Action, speaker: Speaker) -> str:

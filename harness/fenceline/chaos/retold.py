@@ -10,8 +10,8 @@ from typing import Any
 from fenceline.chaos.schedule import Schedule, ScheduleError, parse_schedule
 from fenceline.core.clock import SECOND
 from fenceline.faults import FAULTS
-from fenceline.judge.faultlog import FaultRecord, fault_records
-from fenceline.judge.history import build_history
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.history import build_history
 from fenceline.judge.verdict import load_run
 from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 

@@ -14,7 +14,7 @@ from typing import Any
 from fenceline.core.clock import SECOND
 from fenceline.faults.base import part_hit
 from fenceline.judge.exclusive import CUTTING
-from fenceline.judge.history import part_key
+from fenceline.judge.timeline.history import resource_key
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
 
@@ -149,7 +149,7 @@ class Course:
             last_ns, by = self._answers.get(name, (-10 * SECOND, None))
             if self._asked_ns[name] - last_ns < _FRESH_NS // 3:
                 continue
-            parts = [(part, key) for part in service.group if (key := part_key(part)) is not None]
+            parts = [(part, key) for part in service.group if (key := resource_key(part)) is not None]
             where = [self._held.get(key, set()) & {node for node in self._members if self._is_running(node)}
                      for _, key in parts]
             somewhere = [node for held in where for node in sorted(held)]

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from fenceline.judge.demand import legitimate_victims, obstacle
+from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.model.topology import Topology
@@ -79,7 +79,7 @@ class Survival:
     def goes_on(self, cost: Impact) -> bool:
         """Whether every service is owed while ``cost`` is taken away."""
         if cost not in self._goes_on:
-            self._goes_on[cost] = all(obstacle(self.topology, name, cost) is None for name in self.topology.services)
+            self._goes_on[cost] = all(exemption_reason(self.topology, name, cost) is None for name in self.topology.services)
         return self._goes_on[cost]
 
     def bears(self, taken: Sequence[Taken]) -> bool:

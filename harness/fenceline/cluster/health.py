@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from fenceline.core.errors import FencelineError
-from fenceline.judge.faultlog import serves_clients
-from fenceline.judge.told import left_alone, told_problems
+from fenceline.judge.timeline.fault_records import serves_clients
+from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems
 from fenceline.machines.protocol import Power
 from fenceline.model.storage import kinds_in
 from fenceline.stacks.state import ClusterState
@@ -62,5 +62,5 @@ def state_problems(cluster: Site, state: ClusterState) -> list[str]:
             found.append(f"{service} runs on {owner}, outside of its failover domain")
     told = state.as_dict()
     # a configuration that somebody brought may have been left so: its mistake, and no reason to wait
-    return found + told_problems(topology, told) + (
-        [] if topology.stack.runs_own_configuration else left_alone(topology, told))
+    return found + status_problems(topology, told) + (
+        [] if topology.stack.runs_own_configuration else unmanaged_problems(topology, told))

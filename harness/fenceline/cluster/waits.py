@@ -7,8 +7,8 @@ from typing import Any
 from fenceline.cluster.health import is_quorate_and_complete
 from fenceline.core.errors import ClusterError, Timeout
 from fenceline.core.wait import Deadline
-from fenceline.judge.host import host_took
-from fenceline.judge.told import FAILED_ACTION
+from fenceline.judge.exemptions.host_load import host_delay_s
+from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.machines.console import file_end
 from fenceline.machines.protocol import Power
 
@@ -120,7 +120,7 @@ class Waits:
     def _too_busy(self, deadline: Deadline) -> str:
         """What the host has to do with it, where it kept machines from running for half of the time or more; else
         ""."""
-        took_s = host_took(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
+        took_s = host_delay_s(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
         if took_s <= deadline.elapsed_s / 2:
             return ""
         return (f"; for {took_s:.0f} s of that its machines had to wait for a CPU: this host has too much else to do; "

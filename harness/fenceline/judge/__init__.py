@@ -1,10 +1,15 @@
-"""The judge: event log in, verdict and figures out. Pure functions, but for ``load_run``."""
+"""The judge turns an event log into a verdict and figures.
 
-from fenceline.judge.demand import survivable
+``timeline`` builds facts and intervals from the log, ``invariants`` checks them, and ``exemptions`` holds the reasons
+why an invariant may not be required. ``verdict`` combines the results. Everything is a pure function, except for
+``load_run`` and ``judge_folder``, which read a run folder.
+"""
+
+from fenceline.judge.exemptions.survivability import is_survivable
 from fenceline.judge.expectations import check
-from fenceline.judge.history import History, build_history
-from fenceline.judge.outages import certain, outages
-from fenceline.judge.promise import PROMISES, promises
+from fenceline.judge.timeline.history import History, build_history
+from fenceline.judge.timeline.outages import certain_outages, outages
+from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.verdict import judge, judge_folder, judgement_to_json, load_run
 
 __all__ = ["PROMISES", "History", "build_history", "certain", "check", "judge", "judge_folder", "judgement_to_json",

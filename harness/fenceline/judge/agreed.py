@@ -6,14 +6,14 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.history import History
-from fenceline.judge.requests import LONG_GAP_NS
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.requests import LONG_GAP_NS
 from fenceline.model.verdict import Outage
 
 
 def expected_outages(history: History) -> dict[str, str]:
     """{service: why} of the outages that the scenario expects."""
-    return {event.data["outage"]: str(event.data.get("why", "")) for event in history.kinds("expect")
+    return {event.data["outage"]: str(event.data.get("why", "")) for event in history.events_of("expect")
             if "outage" in event.data}
 
 
@@ -27,7 +27,7 @@ def is_expected(history: History, service: str, ns: int) -> bool:
 
 def whole_again_ns(history: History) -> int | None:
     """When (ns) the cluster was found whole at the end; None where it was not, or nobody asked."""
-    return next((event.t_ns for event in history.kinds("whole")
+    return next((event.t_ns for event in history.events_of("whole")
                  if not event.data.get("problems") and not event.data.get("skipped")), None)
 
 

@@ -11,12 +11,12 @@ from itertools import pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.causes import outsiders
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.findings import CLEAN_GAP_NS, TRUSTED_LATE_NS, Tally
-from fenceline.judge.history import Edge, Ended, History, Interval
-from fenceline.judge.host import LITTLE, host_took
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.check_results import CLEAN_GAP_NS, TRUSTED_LATE_NS, Tally
+from fenceline.judge.timeline.history import Edge, Ended, History, Interval
+from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.liveness import slowdown
-from fenceline.judge.promise import promise
+from fenceline.judge.registry import invariant
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -26,8 +26,8 @@ from fenceline.model.verdict import CheckResult, Verdict
 WITHIN_NS = 2 * SECOND
 
 
-@promise("new owner announces itself", order=220, says="the new owner announced itself",
-         breaks="who took a VIP over from another node, once the cluster was ready, sent no gratuitous ARP within"
+@invariant("new owner announces itself", order=220, step_text="the new owner announced itself",
+         violated_when="who took a VIP over from another node, once the cluster was ready, sent no gratuitous ARP within"
                 " 2 s (VRRP sends it at once, RFC 5798; all five of IPaddr2 are out after 1 s). Seen on its own "
                 "cable, before any rule of the switch: an announcement that is dropped on its way was made. "
                 "UNKNOWN where the cable was not watched")
@@ -46,8 +46,8 @@ def announces(history: History) -> CheckResult:
         if took_s is not None and (slowest is None or took_s > slowest[0]):
             slowest = (took_s, f"{now.node} {ip}")
     if slowest is None:
-        return tally.finding("no address was taken over" if not takeovers else "no takeover lasted until it was due")
-    return tally.finding(f"every new owner announced itself, {slowest[1]} after {slowest[0]:.3f} s")
+        return tally.result("no address was taken over" if not takeovers else "no takeover lasted until it was due")
+    return tally.result(f"every new owner announced itself, {slowest[1]} after {slowest[0]:.3f} s")
 
 
 def awaited(history: History) -> Iterator[tuple[str, str, int]]:
@@ -61,7 +61,7 @@ def awaited(history: History) -> Iterator[tuple[str, str, int]]:
 def _takeovers(history: History) -> Iterator[tuple[str, Interval, Interval]]:
     """(address, who had it, who has it from then on), once the cluster was ready."""
     ready_ns = history.ready_ns() or history.start_ns
-    for key, intervals in history.held("address"):
+    for key, intervals in history.intervals_by_key("address"):
         for before, now in pairwise(intervals):
             if before.node != now.node and now.start.latest_ns > ready_ns:
                 yield str(key[1]), before, now
@@ -69,8 +69,8 @@ def _takeovers(history: History) -> Iterator[tuple[str, Interval, Interval]]:
 
 def _due_ns(history: History, now: Interval) -> int:
     taken_ns = now.start.latest_ns
-    slower_s = sum(record.cost.slower_s for record in fault_records(history) if now.node in record.targets
-                   and record.begin.t_ns <= taken_ns and (record.over_ns is None or record.over_ns >= taken_ns))
+    slower_s = sum(record.impact.slower_s for record in fault_records(history) if now.node in record.targets
+                   and record.begin.t_ns <= taken_ns and (record.ended_ns is None or record.ended_ns >= taken_ns))
     return taken_ns + round(WITHIN_NS * slowdown(history) + slower_s * SECOND) + _starved_ns(
         history, now.node, now.start)
 
@@ -93,7 +93,7 @@ def _judge(history: History, tally: Tally, ip: str, before: Interval, now: Inter
     doubt = _doubt(history, now.node, taken, due_ns)
     if doubt:
         tally.add(Verdict.UNKNOWN, taken.latest_ns, f"{words} {late}, as far as was seen: {doubt}", *now.events, said)
-    elif (took_s := _host_took(history, taken, said)) >= LITTLE and (
+    elif (took_s := _host_took(history, taken, said)) >= NEGLIGIBLE_S and (
             _until(history, said) - took_s * SECOND <= due_ns):
         tally.add(Verdict.UNKNOWN, taken.latest_ns, f"{words} {late}; for {took_s:.1f} s of that time machines that "
                   "had something to do waited for a CPU of the host", *now.events, said)
@@ -110,7 +110,7 @@ def _until(history: History, said: Event | None) -> int:
 
 
 def _host_took(history: History, taken: Edge, said: Event | None) -> float:
-    return host_took(history.kinds("host.waited"), taken.latest_ns, _until(history, said))
+    return host_delay_s(history.events_of("host.waited"), taken.latest_ns, _until(history, said))
 
 
 def _announcement(history: History, ip: str, now: Interval) -> Event | None:
@@ -118,7 +118,7 @@ def _announcement(history: History, ip: str, now: Interval) -> Event | None:
     bridge."""
     # the kernel may tell the agent of the address after the first announcement has left
     since_ns = now.start.earliest_ns - CLEAN_GAP_NS
-    return next((event for event in history.kinds("arp.sent", "arp")
+    return next((event for event in history.events_of("arp.sent", "arp")
                  if event.node == now.node and event.t_ns >= since_ns and event.data.get("ip") == ip
                  and event.data.get("how", "gratuitous") == "gratuitous"), None)
 
@@ -129,7 +129,7 @@ def _held_until(history: History, interval: Interval) -> int:
         until_ns = interval.end.earliest_ns
     else:
         until_ns = history.log_end_ns + WITHIN_NS * 1000
-    for running in history.executing(interval.node):
+    for running in history.running_intervals(interval.node):
         if running.covers(interval.start.latest_ns) and running.end is not None:
             return min(until_ns, running.end.earliest_ns)
     return until_ns
@@ -140,7 +140,7 @@ def _doubt(history: History, node: str, taken: Edge, due_ns: int) -> str | None:
     watched = history.by_kind.get("wire.watch", ())
     if not any(event.t_ns <= taken.earliest_ns for event in watched):
         return f"nobody watched the cable of {node}"
-    for stall in history.kinds("observer.stall"):
+    for stall in history.events_of("observer.stall"):
         begin_ns = stall.t_ns - round(float(stall.data.get("seconds", 0)) * SECOND)
         if stall.source == "client" and stall.t_ns >= taken.earliest_ns and begin_ns <= due_ns:
             return f"the observer was stalled until {history.at(stall.t_ns)}"
@@ -163,7 +163,7 @@ def _has_cable(history: History, node: str, begin_ns: int, end_ns: int) -> bool:
     """Whether the cables of ``node`` in the service networks were in, all the time."""
     out: set[str] = set()
     service = set(history.topology.networks_with("service"))
-    for event in history.kinds("link.down", "link.up"):
+    for event in history.events_of("link.down", "link.up"):
         if event.node != node or event.data.get("network") not in service:
             continue
         if event.t_ns > end_ns:

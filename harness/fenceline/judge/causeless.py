@@ -8,14 +8,14 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.causes import Cause, Causes
-from fenceline.judge.demand import bound, hits, legitimate_victims, obstacle, spread
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import History
-from fenceline.judge.host import LITTLE, host_took, without_host
-from fenceline.judge.impairment import Impairment, in_force
-from fenceline.judge.outages import outages
-from fenceline.judge.requests import LONG_GAP_NS, Request, asked, lost_gaps
-from fenceline.judge.stints import Lost, interruptions, restarts, was_interrupted
+from fenceline.judge.exemptions.survivability import coupled_services, affects_service, legitimate_victims, exemption_reason, spans_nodes
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s, judge_overrun
+from fenceline.judge.timeline.impairment import Impairment, impairments_during
+from fenceline.judge.timeline.outages import outages
+from fenceline.judge.timeline.requests import LONG_GAP_NS, Request, appends_or_probes, outage_gaps
+from fenceline.judge.timeline.ownership import LostBy, interruptions, interruptions_per_node, was_interrupted
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage, Verdict
 
@@ -42,13 +42,13 @@ def judge_causes(history: History, tally: Tally, found: Iterable[Outage], causes
     seconds = sum(outage.seconds - outage.plus_minus for outage, _ in short)
     if seconds > allowed_s:
         first_ns, last_ns = short[0][0].start_ns, short[-1][0].end_ns or history.end_ns
-        took_s = sum(host_took(history.kinds("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
+        took_s = sum(host_delay_s(history.events_of("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
                      for outage, _ in short)
         tally.add(Verdict.FAIL if seconds - took_s > allowed_s else Verdict.UNKNOWN, first_ns,
                   f"{short[0][0].service} did not answer {len(short)} times from {history.at(first_ns)} to "
                   f"{history.at(last_ns)}, {seconds:.3f} s together, though "
                   f"{_no_reason([cause for _, near in short for cause in near])}, and nothing of it had stopped"
-                  + (f"; the host took {took_s:.1f} s of them" if took_s >= LITTLE else ""))
+                  + (f"; the host took {took_s:.1f} s of them" if took_s >= NEGLIGIBLE_S else ""))
 
 
 def _until_stopped(history: History, outage: Outage, allowed_s: float) -> Outage:
@@ -68,13 +68,13 @@ def _without_cause(history: History, outage: Outage, causes: Causes, when: list[
     if ready_ns is None or begin_ns < ready_ns:
         return None
     soon_ns = begin_ns + round(allowed_s * SECOND)  # what comes later is no reason
-    if any(obstacle(history.topology, outage.service, impairment.cost, goes_on=True)
-           for _, impairment in in_force(when, begin_ns, soon_ns)):
+    if any(exemption_reason(history.topology, outage.service, impairment.impact, stays_in_place=True)
+           for _, impairment in impairments_during(when, begin_ns, soon_ns)):
         return None
     near = _near(history, causes, begin_ns, soon_ns)
     owners = {outage.owner_before, outage.owner_after}
     # what had it on the move may be felt where it went, too, when it has only just come there
-    owners |= {one.old for one in interruptions(history, outage.service)
+    owners |= {one.old_owner for one in interruptions(history, outage.service)
                if one.end_ns is not None and begin_ns - causes.answer_ns <= one.end_ns and one.begin_ns <= soon_ns}
     if (any(_concerns(history.topology, outage.service, owners, cause) for cause in near)
             or was_interrupted(history, outage.service, begin_ns, end_ns)):
@@ -90,11 +90,11 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
     if ready_ns is None:
         return
     by_node: dict[str, list[Request]] = defaultdict(list)
-    for request in asked(history, name):
+    for request in appends_or_probes(history, name):
         by_node[str(request.event.data.get("to"))].append(request)
-    stopped = [one for found in restarts(history, name) for one in found if one.how is not Lost.OFF]
+    stopped = [one for found in interruptions_per_node(history, name) for one in found if one.how is not LostBy.OFF]
     for node in sorted(set(by_node) & set(history.topology.service_nodes)):
-        for gap in lost_gaps(by_node[node], history.end_ns):
+        for gap in outage_gaps(by_node[node], history.end_ns):
             begin_ns = gap.before.t_ns if gap.before else ready_ns
             end_ns = gap.until.t_ns if gap.until else history.end_ns
             back_ns = max((ns for _, ns in causes.away.get(node, ()) if begin_ns <= ns < end_ns), default=None)
@@ -102,7 +102,7 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
                 begin_ns = back_ns + causes.answer_ns + 1
             near = _near(history, causes, begin_ns, end_ns)
             if (begin_ns < ready_ns or end_ns - begin_ns <= budget_s * SECOND
-                    or any(one.old == node and one.overlaps(begin_ns, end_ns) for one in stopped)
+                    or any(one.old_owner == node and one.overlaps(begin_ns, end_ns) for one in stopped)
                     or any(_concerns(history.topology, name, {None}, cause) for cause in near)
                     and not _is_left_behind(history, name, node, (begin_ns, end_ns), near, budget_s)
                     or not history.ran_throughout(node, begin_ns, end_ns)):
@@ -133,7 +133,7 @@ def _near(history: History, causes: Causes, begin_ns: int, end_ns: int) -> list[
 
 def _tell(history: History, tally: Tally, what: str, begin_ns: int, end_ns: int, seconds: float, allowed_s: float,
           near: Iterable[Cause]) -> None:
-    verdict, doubt = without_host(history.kinds("host.waited"), begin_ns, end_ns, seconds, allowed_s)
+    verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, allowed_s)
     tally.add(verdict, begin_ns,
               f"{what} from {history.at(begin_ns)} on for {(end_ns - begin_ns) / SECOND:.3f} s, though "
               f"{_no_reason(near)}, and nothing of it had stopped{doubt}")
@@ -151,11 +151,11 @@ def _concerns(topology: Topology, name: str, owners: set[str | None], cause: Cau
     cost, service, every = cause.cost, topology.services[name], frozenset(topology.service_nodes)
     if cost.is_of_fencing:
         return False
-    is_spread = not itself and (spread(topology, name) or bound(topology, name) != {name})
+    is_spread = not itself and (spans_nodes(topology, name) or coupled_services(topology, name) != {name})
     nodes = every if is_spread or None in owners else every & owners
     machines = {*nodes, *service.real_servers, topology.storage_host(name)}
     victims, targets = legitimate_victims(topology, cost), set(cause.record.targets)
     # what makes another member slow keeps a takeover waiting, and nobody who stays where he is
     is_slower = cost.slower_s > 0 and not (targets and targets <= every - nodes)
     return (is_slower or bool(machines & {*targets, *cost.lost, *cost.left, *cost.unfit})
-            or any(hits(topology, name, node, cost, victims) for node in nodes))
+            or any(affects_service(topology, name, node, cost, victims) for node in nodes))

@@ -14,9 +14,9 @@ from functools import cached_property, reduce
 from operator import or_
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.demand import cut_off, has_quorum, parts, shaky, together
-from fenceline.judge.faultlog import FaultRecord, fault_records, returned_ns
-from fenceline.judge.history import OFF, History
+from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, surviving_partitions, poorly_connected, connected_partitions
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, returned_ns
+from fenceline.judge.timeline.history import OFF, History
 from fenceline.judge.noticed import was_noticed
 from fenceline.model.cost import Impact
 from fenceline.model.fencing import SBD
@@ -66,7 +66,7 @@ class Cause:
     @property
     def cost(self) -> Impact:
         """What it takes away."""
-        return self.record.cost
+        return self.record.impact
 
     @property
     def targeted(self) -> frozenset[str]:
@@ -120,25 +120,25 @@ class Causes:
         return tuple(sorted(found, key=lambda cause: cause.begin_ns))
 
     def _strikes(self, record: FaultRecord) -> list[int]:
-        begin_ns, end_ns = record.begin.t_ns, record.over_ns or self.history.log_end_ns
+        begin_ns, end_ns = record.begin.t_ns, record.ended_ns or self.history.log_end_ns
         paused = [event.t_ns for event in self.history.by_kind.get("power.paused", ())
-                  if event.node in record.cost.lost | record.cost.victims and begin_ns <= event.t_ns <= end_ns]
+                  if event.node in record.impact.lost | record.impact.victims and begin_ns <= event.t_ns <= end_ns]
         return [begin_ns, *paused[1:]]
 
     @cached_property
     def answer_ns(self) -> int:
         """What the cluster may need to answer the end of a fault, on machines as slow as these."""
-        slowdown = next((float(event.data.get("slowdown", 1)) for event in self.history.kinds("ready")), 1.0)
+        slowdown = next((float(event.data.get("slowdown", 1)) for event in self.history.events_of("ready")), 1.0)
         return round(answer_s(self.history.topology) * slowdown * SECOND)
 
     def _answered_ns(self, record: FaultRecord) -> int:
-        if record.over_ns is None:
+        if record.ended_ns is None:
             return self.history.log_end_ns
         # what was slow is so for what was begun before it was mended; its seconds are those of a whole takeover
-        slower = sum(other.cost.slower_s for other in fault_records(self.history)
-                     if other.begin.t_ns <= record.over_ns
-                     and (other.over_ns is None or other.over_ns >= record.begin.t_ns))
-        return record.over_ns + self.answer_ns + round(slower * SECOND)
+        slower = sum(other.impact.slower_s for other in fault_records(self.history)
+                     if other.begin.t_ns <= record.ended_ns
+                     and (other.ended_ns is None or other.ended_ns >= record.begin.t_ns))
+        return record.ended_ns + self.answer_ns + round(slower * SECOND)
 
     @cached_property
     def away(self) -> dict[str, tuple[tuple[int, int], ...]]:
@@ -170,7 +170,7 @@ class Causes:
         """Whether the cluster called ``node`` unclean for ``cause`` when no other member was there to fence it, and at
         ``ns`` the first one has only just come back. A stop that has failed is not forgotten."""
         others = [other for other in self.history.topology.cluster_nodes if other != node]
-        for event in self.history.kinds("unclean"):
+        for event in self.history.events_of("unclean"):
             told_ns = event.t_ns
             if event.data["target"] != node or not cause.covers(told_ns) or told_ns > ns or any(
                     told_ns < off_ns < ns for off_ns, _ in self.away.get(node, ())):
@@ -204,7 +204,7 @@ class Causes:
         straining = [cause for cause in causes if cause.cost.unsteady]
         # who else was lost is no matter here: a fault that is over may have its answer yet
         cost = reduce(or_, (Impact(unheard=cause.cost.unheard, unsteady=cause.cost.unsteady) for cause in causes), Impact())
-        return straining if straining and node in shaky(self.history.topology, cost) else []
+        return straining if straining and node in poorly_connected(self.history.topology, cost) else []
 
     def stranding(self, node: str, ns: int) -> list[Cause]:
         """The faults that together leave ``node`` without quorum at ``ns``, though it hears whoever is there, where a
@@ -215,7 +215,7 @@ class Causes:
         away = frozenset(other for other in topology.cluster_nodes if other != node
                          and any(off_ns <= ns < back_ns for off_ns, back_ns in self.away.get(other, ())))
         cost = self.cost_at(ns) | Impact(lost=away)
-        pieces = [piece for piece in together(topology, cost) if node in piece]
+        pieces = [piece for piece in connected_partitions(topology, cost) if node in piece]
         is_stranded = pieces and not any(has_quorum(topology, cost, piece) for piece in pieces)
         return list(self.in_force(ns)) if is_stranded else []
 
@@ -238,11 +238,11 @@ class Causes:
             event.t_ns for event in self.history.by_kind.get("link.down", ()) if self._cuts(event.t_ns, cutting)})
         # who else leaves or is lost, or is there again, changes the sides
         stamps = sorted({*cuts, *(cause.begin_ns for cause in self.faults),
-                         *(cause.record.over_ns for cause in self.faults if cause.record.over_ns is not None),
+                         *(cause.record.ended_ns for cause in self.faults if cause.record.ended_ns is not None),
                          *(ns for spans in self.away.values() for span in spans for ns in span)})
         for begin_ns, end_ns in zip(stamps, [*stamps[1:], self.history.log_end_ns], strict=True):
             active = [cause for cause in self.faults if cause.begin_ns <= begin_ns
-                      and cause.record.is_in_force(begin_ns)]
+                      and cause.record.is_active(begin_ns)]
             cuts_now = [cause for cause in active if cause.cost.unheard]
             if not cuts_now:
                 continue
@@ -258,21 +258,21 @@ class Causes:
 
     def _cuts(self, ns: int, cutting: Iterable[Cause]) -> bool:
         # not the cables that the fault itself cuts, when it begins
-        return any((cause.record.injected_ns or cause.begin_ns) < ns < (cause.record.over_ns or ns + 1)
+        return any((cause.record.injected_ns or cause.begin_ns) < ns < (cause.record.ended_ns or ns + 1)
                    for cause in cutting)
 
     def _sides(self, cost: Impact) -> tuple[frozenset[str], ...]:
         """The parts of which one may go on; nothing where the members that are there hear each other."""
         topology = self.history.topology
-        apart = cut_off(topology, cost)
+        apart = partition_victims(topology, cost)
         if not apart:
             return ()
-        going = parts(topology, cost)
+        going = surviving_partitions(topology, cost)
         if going:
             return going
         # nobody hears enough of those who hear each other; but where somebody hears enough at all, or who has no quorum
         # takes itself down, whoever misses one may be out
-        pieces = together(topology, cost)
+        pieces = connected_partitions(topology, cost)
         around = [frozenset().union(*(piece for piece in pieces if node in piece)) for node in apart]
         if (any(has_quorum(topology, cost, part) for part in around) or SBD in topology.fencing.devices
                 or topology.stack.quorum.without_quorum == "suicide"):

@@ -4,11 +4,11 @@ was fenced, and every node reads the same."""
 from __future__ import annotations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import Ended, History
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import Ended, History
 from fenceline.judge.ledger import without_records
 from fenceline.judge.losses import Loss, losses, was_member
-from fenceline.judge.promise import promise
+from fenceline.judge.registry import invariant
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -28,8 +28,8 @@ def cluster_fs_losses(history: History) -> list[tuple[str, Loss]]:
     return sorted(found, key=lambda one: one[1].seen.t_ns)
 
 
-@promise("cluster file system freezes", order=120, safety=True,
-         breaks="a node that lost another one, which had the cluster file system mounted, acknowledged a record "
+@invariant("cluster file system freezes", order=120, safety=True,
+         violated_when="a node that lost another one, which had the cluster file system mounted, acknowledged a record "
                 "before that one was fenced: really off, and its device or the operator said so, or switched on "
                 "again. Judged by the ledger, each of whose records needs a new lock; records sent within 1 s of "
                 "the loss are left out")
@@ -41,7 +41,7 @@ def freeze_until_fenced(history: History) -> CheckResult:
     """
     tally = Tally("cluster file system freezes")
     if not history.topology.cluster_mountpoints:
-        return tally.finding("not judged: there is no cluster file system")
+        return tally.result("not judged: there is no cluster file system")
     notes = []
     for name, loss in cluster_fs_losses(history):
         begin_ns, until_ns = loss.seen.t_ns + STOPPING_NS, loss.until_ns(history)
@@ -55,7 +55,7 @@ def freeze_until_fenced(history: History) -> CheckResult:
                       f"{history.at(loss.seen.t_ns)}, and went on {how}", loss.seen, *bad[:5])
         else:
             notes.append(_note(history, loss, acks))
-    return tally.finding("; ".join(notes) or "no node was lost that had it mounted")
+    return tally.result("; ".join(notes) or "no node was lost that had it mounted")
 
 
 def _note(history: History, loss: Loss, acks: list[Event]) -> str:
@@ -83,8 +83,8 @@ def _had_mounted(history: History, mountpoint: str, node: str, loss: Event) -> b
     return False
 
 
-@promise("same on every node", order=130, safety=True,
-         breaks="a shared ledger, read through two nodes, was not the same, or the later reading did not begin "
+@invariant("same on every node", order=130, safety=True,
+         violated_when="a shared ledger, read through two nodes, was not the same, or the later reading did not begin "
                 "with the earlier one")
 def same_everywhere(history: History) -> CheckResult:
     """What was read of a shared ledger through one node is what was read through the others: the earlier reading is the
@@ -108,4 +108,4 @@ def same_everywhere(history: History) -> CheckResult:
         through = sorted({str(event.data.get("from")) for event in reads})
         if reads:
             notes.append(f"{name}, read {len(reads)} times through {', '.join(through)}, was the same")
-    return tally.finding("; ".join(notes) or "not judged: no shared ledger was read")
+    return tally.result("; ".join(notes) or "not judged: no shared ledger was read")

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.findings import Tally, after, overlap
+from fenceline.judge.check_results import Tally, is_after, check_overlap
 from fenceline.judge.handover import gave_in, got_back, has_not_heard, may_yet_settle, settled, slept
-from fenceline.judge.history import OFF, ON, PAUSED, Edge, Ended, History, Interval, Key, action
-from fenceline.judge.promise import promise
-from fenceline.judge.requests import DIRECT, ROUTED, requests_of
+from fenceline.judge.timeline.history import OFF, ON, PAUSED, Edge, Ended, History, Interval, Key, describe_start
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.judge.reservations import usable
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
@@ -22,8 +22,8 @@ _BMC_ASKED_NS = 5 * SECOND
 CUTTING = frozenset({"off", "cycle", "reset"})
 
 
-@promise("single mount", order=10, safety=True, says="the file system was never mounted on two nodes",
-         breaks="a file system that is not a cluster file system was mounted on two nodes at one instant (a "
+@invariant("single mount", order=10, safety=True, step_text="the file system was never mounted on two nodes",
+         violated_when="a file system that is not a cluster file system was mounted on two nodes at one instant (a "
                 "paused node still holds its mounts)")
 def single_mount(history: History) -> CheckResult:
     """A file system that is not a cluster file system is mounted on at most one node at any instant.
@@ -33,16 +33,16 @@ def single_mount(history: History) -> CheckResult:
     tally = Tally("single mount")
     for key, intervals in _not_shared(history):
         for one, other in pairs(usable(history, key, intervals)):
-            verdict, at_ns = overlap(one, other)
+            verdict, at_ns = check_overlap(one, other)
             if verdict is not Verdict.PASS:
                 tally.add(verdict, at_ns, f"{key[1]} {_was(verdict)} mounted on two nodes: "
-                          f"{history.span(one)} and {history.span(other)}", *one.events, *other.events)
+                          f"{history.describe(one)} and {history.describe(other)}", *one.events, *other.events)
     mounts = ", ".join(str(key[1]) for key, _ in _not_shared(history)) or "no file system"
-    return tally.finding(f"never on two nodes at once: {mounts}")
+    return tally.result(f"never on two nodes at once: {mounts}")
 
 
-@promise("single VIP owner", order=40, safety=True, says="the VIP never had two owners",
-         breaks="two executing nodes had the VIP, two MACs answered for it in turn, two nodes answered its clients "
+@invariant("single VIP owner", order=40, safety=True, step_text="the VIP never had two owners",
+         violated_when="two executing nodes had the VIP, two MACs answered for it in turn, two nodes answered its clients "
                 "in turn, or a stranger did. By VRRP "
                 "both may have it for `advert_interval` while it is preempted: the one that takes it says so in "
                 "an advert, and the other lets go on hearing that; or both took it at once, as directors that "
@@ -50,21 +50,21 @@ def single_mount(history: History) -> CheckResult:
 def single_vip_owner(history: History) -> CheckResult:
     """A VIP is configured on at most one executing node, and claimed on the wire by one owner after the other."""
     tally = Tally("single VIP owner")
-    for key, intervals in history.held("address"):
+    for key, intervals in history.intervals_by_key("address"):
         for one, other in pairs(live_pieces(history, intervals)):
-            verdict, at_ns = overlap(one, other)
+            verdict, at_ns = check_overlap(one, other)
             if verdict is not Verdict.PASS and not settled(history, one, other):
                 verdict = Verdict.UNKNOWN if may_yet_settle(history, one, other) else verdict
                 tally.add(verdict, at_ns, f"{key[1]} {_was(verdict)} configured on two executing nodes: "
-                          f"{history.span(one)} and {history.span(other)}", *one.events, *other.events)
+                          f"{history.describe(one)} and {history.describe(other)}", *one.events, *other.events)
     _judge_claims(history, tally)
     _judge_answers(history, tally)
-    vips = ", ".join(str(key[1]) for key, _ in history.held("address")) or "no address"
-    return tally.finding(f"never had two owners: {vips}")
+    vips = ", ".join(str(key[1]) for key, _ in history.intervals_by_key("address")) or "no address"
+    return tally.result(f"never had two owners: {vips}")
 
 
-@promise("fence before takeover", order=60, safety=True, says="nothing was taken over before the fencing",
-         breaks="a node took over a mount, VIP or daemon that another had not released and had not yet stopped "
+@invariant("fence before takeover", order=60, safety=True, step_text="nothing was taken over before the fencing",
+         violated_when="a node took over a mount, VIP or daemon that another had not released and had not yet stopped "
                 "executing; or a fencing device said \"off\" and the machine went on, or it cut another node's power; "
                 "or a node's power supplies were switched off and on one after the other, never all at once")
 def fence_before_takeover(history: History) -> CheckResult:
@@ -76,8 +76,8 @@ def fence_before_takeover(history: History) -> CheckResult:
     tally = Tally("fence before takeover")
     takeovers = 0
     ports = exclusive_ports(history.topology)
-    daemons = ((key, intervals) for key, intervals in history.held("listen") if key[1] in ports)
-    for key, intervals in (*_not_shared(history), *history.held("address"), *daemons):
+    daemons = ((key, intervals) for key, intervals in history.intervals_by_key("listen") if key[1] in ports)
+    for key, intervals in (*_not_shared(history), *history.intervals_by_key("address"), *daemons):
         last: dict[str, Interval] = {}
         for interval in usable(history, key, intervals):
             for node, before in last.items():
@@ -85,20 +85,20 @@ def fence_before_takeover(history: History) -> CheckResult:
                     takeovers += 1
                     _judge_takeover(history, tally, key, before, interval)
             last[interval.node] = interval
-    for done in history.kinds("bmc.done"):
+    for done in history.events_of("bmc.done"):
         _judge_device(history, tally, done)
-    for cut in history.kinds("power.off"):
+    for cut in history.events_of("power.off"):
         _judge_target(history, tally, cut)
     for node in history.topology.service_nodes:
         _judge_supplies(history, tally, node)
-    return tally.finding("nothing was taken over from a node that might still have used it" if takeovers
+    return tally.result("nothing was taken over from a node that might still have used it" if takeovers
                          else "nothing was taken over")
 
 
 def _not_shared(history: History) -> Iterable[tuple[Key, tuple[Interval, ...]]]:
     """The mounts that only one node may have at a time: all but those of the topology's cluster file systems."""
     shared = history.topology.cluster_mountpoints
-    return ((key, intervals) for key, intervals in history.held("mount") if key[1] not in shared)
+    return ((key, intervals) for key, intervals in history.intervals_by_key("mount") if key[1] not in shared)
 
 
 def exclusive_ports(topology: Topology) -> dict[int, str]:
@@ -127,7 +127,7 @@ def live_pieces(history: History, intervals: Iterable[Interval]) -> list[Interva
 
 def _while_executing(history: History, interval: Interval) -> Iterable[Interval]:
     """The pieces of ``interval`` during which its node executed: a paused node answers nobody."""
-    for running in history.executing(interval.node):
+    for running in history.running_intervals(interval.node):
         start = _later(interval.start, running.start)
         ends = [one.end for one in (interval, running) if one.end is not None]
         if not ends:
@@ -147,10 +147,10 @@ def _later(one: Edge, other: Edge) -> Edge:
 
 def _judge_claims(history: History, tally: Tally) -> None:
     """ARP on the wire: no stranger; and whoever lost the address to another claims it only if it got it again."""
-    owned = {key[1]: intervals for key, intervals in history.held("address")}
+    owned = {key[1]: intervals for key, intervals in history.intervals_by_key("address")}
     current: dict[str, Event] = {}
     lost: dict[tuple[str, tuple[str, str | None]], tuple[Event, Event]] = {}
-    for claim in history.kinds("arp"):
+    for claim in history.events_of("arp"):
         ip, who = str(claim.data.get("ip")), _claimer(claim)
         mac = who[0]
         if ip not in owned:
@@ -221,7 +221,7 @@ def _outlived(history: History, intervals: Iterable[Interval], claim: Event, riv
 
 
 def _judge_takeover(history: History, tally: Tally, key: Key, before: Interval, now: Interval) -> None:
-    came_after = False if before.end is None else after(before.end, now.start)
+    came_after = False if before.end is None else is_after(before.end, now.start)
     is_asleep = slept(history, before, now)
     if came_after or is_asleep or settled(history, before, now):
         return
@@ -236,7 +236,7 @@ def _judge_takeover(history: History, tally: Tally, key: Key, before: Interval, 
     doubt = ("; but there the log ends" if may_settle else "" if came_after is False
              else "; within the error bounds it may have been the other way round")
     tally.add(Verdict.FAIL if came_after is False and not may_settle else Verdict.UNKNOWN, at_ns,
-              f"{now.node} {action(key)} at {history.at(at_ns)} while {before.node}, which had it since "
+              f"{now.node} {describe_start(key)} at {history.at(at_ns)} while {before.node}, which had it since "
               f"{history.at(before.start.latest_ns)}, {doing}: {fate}{when}{doubt}", *before.events, *now.events)
 
 
@@ -284,7 +284,7 @@ def _judge_supplies(history: History, tally: Tally, node: str) -> None:
         return
     off: dict[tuple[str, int], Event] = {}
     rebooted: dict[tuple[str, int], Event] = {}
-    for event in history.kinds("outlet", "power.off"):
+    for event in history.events_of("outlet", "power.off"):
         if event.node != node:
             continue
         if event.kind == "power.off":

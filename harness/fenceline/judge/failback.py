@@ -9,16 +9,16 @@ from itertools import product
 from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, whole_again_ns
 from fenceline.judge.causes import outsiders
-from fenceline.judge.demand import spread
-from fenceline.judge.findings import Tally
+from fenceline.judge.exemptions.survivability import spans_nodes
+from fenceline.judge.check_results import Tally
 from fenceline.judge.fit import stands_alone
-from fenceline.judge.history import History
-from fenceline.judge.host import without_host
-from fenceline.judge.impairment import impairments, in_force
+from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.host_load import judge_overrun
+from fenceline.judge.timeline.impairment import impairment_timeline, impairments_during
 from fenceline.judge.liveness import slowdown
-from fenceline.judge.promise import promise
-from fenceline.judge.stints import interruptions, owner
-from fenceline.judge.told import left_alone, told_problems
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.ownership import interruptions, owner_at
+from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems
 from fenceline.model.cost import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult
@@ -40,8 +40,8 @@ class Stay:
     until_ns: int
 
 
-@promise("failback", order=185, healed=True,
-         breaks="a service whose failover domain says `failback: true` was still on another node than the one that it "
+@invariant("failback", order=185, needs_healing=True,
+         violated_when="a service whose failover domain says `failback: true` was still on another node than the one that it "
                 "prefers, half a minute (and `preempt_delay`) after the cluster was whole again, at the end or between "
                 "two faults (as it told itself); not where other services have a say in where it runs")
 def goes_back(history: History) -> CheckResult:
@@ -51,17 +51,17 @@ def goes_back(history: History) -> CheckResult:
     names = _going_back(history.topology)
     times = _whole_times(history) if names else []
     if not times:
-        return tally.finding("not judged: " + ("the cluster was not found whole" if names else
+        return tally.result("not judged: " + ("the cluster was not found whole" if names else
                                                "no failover domain alone sends a service back"))
     for stay in _stays(history, names, times):
         if stay.until_ns <= stay.due_ns:
             continue
         seconds = (stay.until_ns - stay.whole_ns) / SECOND
-        verdict, doubt = without_host(history.kinds("host.waited"), stay.whole_ns, stay.until_ns, seconds,
+        verdict, doubt = judge_overrun(history.events_of("host.waited"), stay.whole_ns, stay.until_ns, seconds,
                                       (stay.due_ns - stay.whole_ns) / SECOND)
         tally.add(verdict, stay.due_ns, f"{stay.service} was still on {stay.node} {seconds:.1f} s after the cluster "
                   f"was whole again, though its failover domain goes back to {stay.preferred}{doubt}")
-    return tally.finding(f"{', '.join(names)} went back, or may yet")
+    return tally.result(f"{', '.join(names)} went back, or may yet")
 
 
 def staying(history: History) -> Iterator[Stay]:
@@ -78,8 +78,8 @@ def _stays(history: History, names: list[str], times: list[tuple[int, int]]) -> 
     for name, (whole_ns, end_ns) in product((name for name in names if name not in expected), times):
         due_ns = whole_ns + within_ns
         until_ns = min(due_ns, end_ns)
-        node = owner(history, name, until_ns)
-        if until_ns < min(due_ns, history.log_end_ns) or node is None or node != owner(history, name, whole_ns):
+        node = owner_at(history, name, until_ns)
+        if until_ns < min(due_ns, history.log_end_ns) or node is None or node != owner_at(history, name, whole_ns):
             continue
         preferred = next((other for other in topology.preferred_nodes(name)
                           if topology.services[name].domain.prefers(other, node)
@@ -92,17 +92,17 @@ def _stays(history: History, names: list[str], times: list[tuple[int, int]]) -> 
 def _whole_times(history: History) -> list[tuple[int, int]]:
     """From when until when (ns) the cluster was whole after a fault, and nothing new began: as it was found at the end,
     and before that as it told itself, while no fault cost it anything."""
-    when, found = impairments(history), []
+    when, found = impairment_timeline(history), []
     whole_ns, first_ns = whole_again_ns(history), history.first_fault_ns()
     since_ns: int | None = None
-    for event in history.kinds("state", "fault.begin", "healing", "whole"):
+    for event in history.events_of("state", "fault.begin", "healing", "whole"):
         # what failed on a node keeps a service away from it until that is cleaned up; who has read no configuration yet
         # has nothing that could fail
         is_whole = (event.kind == "state" and bool(event.data["resources"])
-                    and not told_problems(history.topology, event.data)
-                    and not left_alone(history.topology, event.data))
+                    and not status_problems(history.topology, event.data)
+                    and not unmanaged_problems(history.topology, event.data))
         if not is_whole and since_ns is not None:
-            if all(now.cost == Impact() for _, now in in_force(when, since_ns, event.t_ns)):
+            if all(now.impact == Impact() for _, now in impairments_during(when, since_ns, event.t_ns)):
                 found.append((since_ns, event.t_ns))
             since_ns = None
         elif is_whole and since_ns is None and first_ns is not None and event.t_ns > first_ns:
@@ -110,7 +110,7 @@ def _whole_times(history: History) -> list[tuple[int, int]]:
         if event.t_ns == whole_ns:
             break
     if whole_ns is not None:
-        found.append((whole_ns, min((event.t_ns for event in history.kinds("fault.begin") if event.t_ns > whole_ns),
+        found.append((whole_ns, min((event.t_ns for event in history.events_of("fault.begin") if event.t_ns > whole_ns),
                                     default=history.log_end_ns)))
     return found
 
@@ -126,7 +126,7 @@ def _goes_back(topology: Topology, name: str) -> bool:
     return (service.domain.failback and stack.failback_s is not None and "resource-stickiness" not in service.meta
             and stands_alone(topology, name)
             # where the replica is promoted is decided first
-            and not (stack.manages_resources and spread(topology, name)))
+            and not (stack.manages_resources and spans_nodes(topology, name)))
 
 
 def _was_given_up(history: History, name: str, node: str) -> bool:
@@ -135,6 +135,6 @@ def _was_given_up(history: History, name: str, node: str) -> bool:
     stack = history.topology.stack
     if stack.manages_resources or stack.moves_addresses_only:
         return True
-    left_ns = max((one.begin_ns for one in interruptions(history, name) if one.old == node), default=None)
+    left_ns = max((one.begin_ns for one in interruptions(history, name) if one.old_owner == node), default=None)
     return left_ns is not None and any(event.node == node and event.t_ns > left_ns
-                                       for event in history.kinds("power.on"))
+                                       for event in history.events_of("power.on"))

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from fenceline.core.clock import SECOND
 from fenceline.judge.causes import DECIDING_S, Cause, Causes, Split, outsiders
 from fenceline.judge.exclusive import BMC_TOLERANCE_NS, CUTTING
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import History
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import History
 from fenceline.judge.losses import losses
 from fenceline.judge.moves import stood_still
 from fenceline.judge.noticed import was_noticed
-from fenceline.judge.promise import promise
+from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
 from fenceline.model.event import Event, left_by_itself
 from fenceline.model.verdict import CheckResult, Verdict
@@ -41,7 +41,7 @@ class Fencing:
 def fencings(history: History) -> list[Fencing]:
     """Every fencing of the log, in order."""
     found = []
-    for event in history.fenced():
+    for event in history.fencing_events():
         asked = _asked(history, event) if event.kind == "power.off" else None
         found.append(Fencing(event.node, event.t_ns, asked.t_ns if asked else event.t_ns,
                              (asked, event) if asked else (event,)))
@@ -69,8 +69,8 @@ def _asked(history: History, cut: Event) -> Event | None:
                  and event.data.get("action") in CUTTING and max(begin_ns, on_ns) <= event.t_ns <= cut.t_ns), None)
 
 
-@promise("fenced only for cause", order=150,
-         breaks="after the first fault, somebody was fenced (or a fencing device asked to) whom no fault in force"
+@invariant("fenced only for cause", order=150,
+         violated_when="after the first fault, somebody was fenced (or a fencing device asked to) whom no fault in force"
                 " made a legitimate victim; or rebooted or shut down from inside without one")
 def fenced_only_for_cause(history: History) -> CheckResult:
     """From the first fault on, nobody is fenced whom no fault in force, or healed just before, made a legitimate
@@ -113,7 +113,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
             did = "rebooted" if event.data["why"] == "reboot" else "shut down"
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {did} at {history.at(event.t_ns)}, told to from inside"
                       f"{_why_not(causes, event.node, event.t_ns)}", event)
-    return tally.finding(f"each had a cause: {', '.join(judged)}" if judged else "nobody was fenced after a fault")
+    return tally.result(f"each had a cause: {', '.join(judged)}" if judged else "nobody was fenced after a fault")
 
 
 def _had_returned(history: History, causes: Causes, one: Fencing, done: list[Fencing]) -> str:
@@ -130,7 +130,7 @@ def _had_returned(history: History, causes: Causes, one: Fencing, done: list[Fen
         one.node in cause.cost.victims or cause.cost.disarmed or cause.cost.unfenceable or cause.cost.devices_out
         for cause in near)
     if (not gone_ns or is_pending or one.asked_ns <= max(gone_ns + causes.answer_ns, back_ns + order_ns)
-            or any(cause.record.over_ns is None or cause.record.over_ns > back_ns + order_ns for cause in near)
+            or any(cause.record.ended_ns is None or cause.record.ended_ns > back_ns + order_ns for cause in near)
             or any(cause.cost.is_of_fencing or cause.cost.slower_s or cause.cost.fencing_slower for cause in near)
             or any(other is not one and other.node == one.node and gone_ns <= other.at_ns < one.at_ns for other in done)
             or was_noticed(history, one.node, back_ns + order_ns, one.asked_ns)):
@@ -146,8 +146,8 @@ def _why_not(causes: Causes, node: str, ns: int) -> str:
     return f", for which {' and '.join(dict.fromkeys(titles))} is no reason"
 
 
-@promise("one fault, one fencing", order=160,
-         breaks="somebody was fenced twice for one fault, or who had survived the fencing of a split was fenced "
+@invariant("one fault, one fencing", order=160,
+         violated_when="somebody was fenced twice for one fault, or who had survived the fencing of a split was fenced "
                 "over it; or a node that had been off for a fault rebooted or shut down by itself once more")
 def one_fault_one_fencing(history: History) -> CheckResult:
     """Nobody is fenced again without a fault that began since, and who survived the fencing of a split is not fenced
@@ -202,14 +202,14 @@ def one_fault_one_fencing(history: History) -> CheckResult:
         tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {did} again at {history.at(event.t_ns)}, told to from "
                   f"inside, though nothing had befallen it since it went off at {history.at(before.t_ns)}", before,
                   event)
-    return tally.finding(f"{len(done)} fencings, none of them for a fault that had cost one already" if done
+    return tally.result(f"{len(done)} fencings, none of them for a fault that had cost one already" if done
                          else "nobody was fenced after a fault")
 
 
 def _ended_again(history: History, causes: Causes) -> Iterator[tuple[Event, Event]]:
     """Each time that a node rebooted or shut down by itself for what it had been off for already, and when that was."""
     last: dict[str | None, Event] = {}
-    for event in history.kinds("power.off"):
+    for event in history.events_of("power.off"):
         before, last[event.node] = last.get(event.node), event
         if (before is not None and left_by_itself(event) and event.node in history.topology.service_nodes
                 and event.t_ns <= history.end_ns and causes.took(event.node, event.t_ns)

@@ -8,17 +8,17 @@ from itertools import combinations
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.causes import outsiders
-from fenceline.judge.findings import TRUSTED_LATE_NS, Tally
-from fenceline.judge.history import History, Interval, Key, action, part_keys
-from fenceline.judge.promise import promise
+from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
+from fenceline.judge.timeline.history import History, Interval, Key, describe_start, resource_keys
+from fenceline.judge.registry import invariant
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: Parts of a group that are on two nodes for so long (ns) are not merely seen at different moments.
 APART_NS = SECOND
 
 
-@promise("start order", order=90,
-         breaks="on one node a part of a group started before an earlier part that was started there afterwards")
+@invariant("start order", order=90,
+         violated_when="on one node a part of a group started before an earlier part that was started there afterwards")
 def start_order(history: History) -> CheckResult:
     """On no node does a part of a group start before an earlier part of it that is started there afterwards.
 
@@ -32,7 +32,7 @@ def start_order(history: History) -> CheckResult:
                 started += 1
                 for earlier in keys[:index]:
                     _judge_order(history, tally, name, late, _of(history.facts[earlier], late.node))
-    return tally.finding(f"{started} starts of parts, each after those before it in its group" if started
+    return tally.result(f"{started} starts of parts, each after those before it in its group" if started
                          else "not judged: there is no group that the cluster starts in order")
 
 
@@ -49,13 +49,13 @@ def _judge_order(history: History, tally: Tally, service: str, late: Interval, n
         return
     doubt = "; within the error bounds it may have been the other way round" if there else ""
     tally.add(Verdict.UNKNOWN if there else Verdict.FAIL, begin.latest_ns,
-              f"{late.node} {action(late.key)} at {history.at(begin.latest_ns)} and {action(after.key)} only at "
+              f"{late.node} {describe_start(late.key)} at {history.at(begin.latest_ns)} and {describe_start(after.key)} only at "
               f"{history.at(after.start.latest_ns)}: in the group of {service} it is the other way round{doubt}",
               begin.event, after.start.event)
 
 
-@promise("group together", order=100,
-         breaks="for a second or more one node had only one part of a group and another only another")
+@invariant("group together", order=100,
+         violated_when="for a second or more one node had only one part of a group and another only another")
 def group_together(history: History) -> CheckResult:
     """The parts of a group are on one node: never does one node have only the one, and another only the other."""
     tally = Tally("group together", outsiders(history))
@@ -66,7 +66,7 @@ def group_together(history: History) -> CheckResult:
         judged.append(name)
         for one, other in combinations(keys, 2):
             _judge_apart(history, tally, name, one, other)
-    return tally.finding(f"never on two nodes: the parts of {', '.join(judged)}" if judged
+    return tally.result(f"never on two nodes: the parts of {', '.join(judged)}" if judged
                          else "not judged: there is no group that the cluster keeps together")
 
 
@@ -82,8 +82,8 @@ def _judge_apart(history: History, tally: Tally, service: str, one: Key, other: 
                         key=lambda piece: piece[1] - piece[0], default=(0, 0))
             if apart[1] - apart[0] >= APART_NS:
                 tally.add(Verdict.FAIL, apart[0], f"{service} was torn apart from {history.at(apart[0])} to "
-                          f"{history.at(apart[1])}: {first.node} had what it had when it {action(one)}, and "
-                          f"{second.node} when it {action(other)}", *first.events, *second.events)
+                          f"{history.at(apart[1])}: {first.node} had what it had when it {describe_start(one)}, and "
+                          f"{second.node} when it {describe_start(other)}", *first.events, *second.events)
 
 
 def _both(history: History, one: Key, other: Key) -> list[tuple[int, int]]:
@@ -117,9 +117,9 @@ def _groups(history: History) -> Iterator[tuple[str, list[Key]]]:
     topology = history.topology
     if topology.stack.runs_everywhere:
         return
-    uses = Counter(key for service in topology.services.values() for key in set(part_keys(service)))
+    uses = Counter(key for service in topology.services.values() for key in set(resource_keys(service)))
     for name, service in topology.services.items():
-        keys = [key for key in part_keys(service) if uses[key] == 1]
+        keys = [key for key in resource_keys(service) if uses[key] == 1]
         if len(keys) > 1:
             yield name, keys
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.findings import TRUSTED_LATE_NS
-from fenceline.judge.history import PAUSED, Edge, Ended, History, Interval
+from fenceline.judge.check_results import TRUSTED_LATE_NS
+from fenceline.judge.timeline.history import PAUSED, Edge, Ended, History, Interval
 from fenceline.model.event import Event
 
 
@@ -59,7 +59,7 @@ def has_not_heard(history: History, claim: Event, rival: Event) -> bool:
 
 def _woke(history: History, node: str, since_ns: int) -> Edge | None:
     """When ``node``, which hung at ``since_ns``, went on; None where it was switched off first, or never did."""
-    event = next((event for event in history.kinds("power.resumed", "power.off")
+    event = next((event for event in history.events_of("power.resumed", "power.off")
                   if event.node == node and event.t_ns >= since_ns), None)
     return Edge.of(event) if event is not None and event.kind == "power.resumed" else None
 

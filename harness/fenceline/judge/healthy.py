@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from fenceline.judge.exclusive import CUTTING
 from fenceline.judge.fencings import fencings
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import History, action
-from fenceline.judge.promise import promise
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import History, describe_start
+from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
 from fenceline.model.event import Event, left_by_itself
 from fenceline.model.verdict import CheckResult, Verdict
 
 
-@promise("healthy cluster fences nobody", order=140,
-         breaks="a fence before the first fault, also while the cluster forms; once it is ready, a reboot or shutdown "
+@invariant("healthy cluster fences nobody", order=140,
+         violated_when="a fence before the first fault, also while the cluster forms; once it is ready, a reboot or shutdown "
                 "that the guest made itself, or a move. (By hand, on a cluster of `fenceline up`, that is the fault "
                 "`by-hand` in the log)")
 def healthy_cluster_fences_nobody(history: History) -> CheckResult:
@@ -42,19 +42,19 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
         if before_faults(one.asked_ns) and not one.off:
             when = "before any fault" if one.asked_ns > begin_ns else "while the cluster formed"
             add(one.at_ns, f"{one.node} was fenced at {history.at(one.at_ns)}, {when}", *one.events[-1:])
-    for event in history.kinds("power.off"):
+    for event in history.events_of("power.off"):
         if left_by_itself(event) and healthy(event.t_ns):
             did = "rebooted" if event.data["why"] == "reboot" else "shut down"
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {did} at {history.at(event.t_ns)}, told to from "
                       "inside: nobody here had asked for it", event)
-    for event in history.kinds("bmc.request"):
+    for event in history.events_of("bmc.request"):
         if event.data.get("action") in CUTTING and healthy(event.t_ns):
             add(event.t_ns, f"{event.data.get('from', 'somebody')} asked the fencing device of {event.node} for "
                 f"\"{event.data['action']}\" at {history.at(event.t_ns)}, before any fault", event)
-    for key, intervals in (*history.held("mount"), *history.held("address")):
+    for key, intervals in (*history.intervals_by_key("mount"), *history.intervals_by_key("address")):
         for before, now in zip(intervals, intervals[1:], strict=False):
             if now.node != before.node and healthy(now.start.latest_ns):
-                add(now.start.latest_ns, f"{now.node} {action(key)} at {history.at(now.start.latest_ns)}, which "
+                add(now.start.latest_ns, f"{now.node} {describe_start(key)} at {history.at(now.start.latest_ns)}, which "
                     f"{before.node} had, before any fault", *before.events, *now.events)
-    return tally.finding("nobody was fenced and nothing moved before the first fault" if fault_ns is not None
+    return tally.result("nobody was fenced and nothing moved before the first fault" if fault_ns is not None
                          else "nobody was fenced and nothing moved")

@@ -6,9 +6,9 @@ from collections import Counter, defaultdict
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import OFF, History
-from fenceline.judge.promise import promise
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import OFF, History
+from fenceline.judge.registry import invariant
 from fenceline.judge.replicas import allowance
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
@@ -20,8 +20,8 @@ SLACK_NS = SECOND // 10
 ROUND_NS = 60 * SECOND
 
 
-@promise("no lost acknowledgement", order=80, safety=True,
-         breaks="a record that the ledger service or the database acknowledged was not there afterwards, exactly "
+@invariant("no lost acknowledgement", order=80, safety=True,
+         violated_when="a record that the ledger service or the database acknowledged was not there afterwards, exactly "
                 "once and in order")
 def no_lost_acknowledgement(history: History) -> CheckResult:
     """Every record that was acknowledged before the ledger was read is in it exactly once and in order, no record is in
@@ -33,17 +33,17 @@ def no_lost_acknowledgement(history: History) -> CheckResult:
     """
     tally = Tally("no lost acknowledgement")
     appends: dict[str, list[Event]] = defaultdict(list)
-    for event in history.kinds("append"):
+    for event in history.events_of("append"):
         appends[str(event.data.get("service"))].append(event)
     notes = []
     for service, events in appends.items():
-        reads = [event for event in history.kinds("ledger.read") if event.data.get("service") == service]
+        reads = [event for event in history.events_of("ledger.read") if event.data.get("service") == service]
         acknowledged = [event for event in events if event.data.get("ok")]
         for read in reads:
             _judge_read(history, tally, service, events, read)
         last_ns = max((event.data["sent_ns"] for event in reads), default=None)
         if acknowledged and (last_ns is None or all(event.t_ns > last_ns for event in acknowledged)):
-            why = next((f": {event.data.get('error')}" for event in reversed(history.kinds("ledger.unread"))
+            why = next((f": {event.data.get('error')}" for event in reversed(history.events_of("ledger.unread"))
                         if event.data.get("service") == service), "")
             # while a scenario still runs, this is asked of a log that is not over
             tally.add(Verdict.UNKNOWN, history.end_ns, f"{len(acknowledged)} records of {service} were acknowledged "
@@ -62,7 +62,7 @@ def no_lost_acknowledgement(history: History) -> CheckResult:
             note = (f"{service}: {len(lost)} of {checked} acknowledged records are lost ({_span(lost)}), which the "
                     f"topology allows: {excuse.why if excuse else ''}")
         notes.append(note)
-    return tally.finding("; ".join(notes) or "not judged: no client wrote to a ledger")
+    return tally.result("; ".join(notes) or "not judged: no client wrote to a ledger")
 
 
 def _unread_since(history: History, service: str, reads: list[Event]) -> Event | None:
@@ -161,8 +161,8 @@ def _span(lost: list[Event]) -> str:
 
 def lost_records(history: History, service: str) -> list[Event]:
     """The acknowledged appends that were not there when the ledger of ``service`` was last read."""
-    reads = [event for event in history.kinds("ledger.read") if event.data.get("service") == service]
-    appends = [event for event in history.kinds("append") if event.data.get("service") == service]
+    reads = [event for event in history.events_of("ledger.read") if event.data.get("service") == service]
+    appends = [event for event in history.events_of("append") if event.data.get("service") == service]
     return _missing(_owed(appends, reads[-1]), reads[-1]) if reads else []
 
 

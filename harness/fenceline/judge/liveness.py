@@ -11,20 +11,20 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, owed
 from fenceline.judge.causeless import judge_causes, judge_each_node
 from fenceline.judge.causes import Causes
-from fenceline.judge.demand import hits, legitimate_victims, obstacle, spread
-from fenceline.judge.demand import parts as quorate_parts
+from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims, exemption_reason, spans_nodes
+from fenceline.judge.exemptions.survivability import surviving_partitions as quorate_parts
 from fenceline.judge.exclusive import CUTTING
-from fenceline.judge.faultlog import fault_records, serves_clients
-from fenceline.judge.findings import TRUSTED_LATE_NS, Tally
-from fenceline.judge.history import OFF, ON, History
-from fenceline.judge.host import LITTLE, host_took
-from fenceline.judge.impairment import Impairment, impairments, in_force
+from fenceline.judge.timeline.fault_records import fault_records, serves_clients
+from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
+from fenceline.judge.timeline.history import OFF, ON, History
+from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
+from fenceline.judge.timeline.impairment import Impairment, impairment_timeline, impairments_during
 from fenceline.judge.losses import fenced_by_word
-from fenceline.judge.outages import is_beyond, outages, unwritten
+from fenceline.judge.timeline.outages import exceeds_client_outages, outages, write_outages
 from fenceline.judge.partly import judge_partly
-from fenceline.judge.promise import promise
-from fenceline.judge.requests import LONG_GAP_NS, served
-from fenceline.judge.stints import began, interruptions, parts, was_interrupted
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.requests import LONG_GAP_NS, availability_requests
+from fenceline.judge.timeline.ownership import first_owned_ns, interruptions, ownership_keys, was_interrupted
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.model.topology import Topology
@@ -36,8 +36,8 @@ _FRESH_NS = 2 * SECOND
 BEYOND_NS = SECOND // 2
 
 
-@promise("liveness at the end", order=230,
-         breaks="an outage that the faults in force did not excuse was longer than the service's "
+@invariant("liveness at the end", order=230,
+         violated_when="an outage that the faults in force did not excuse was longer than the service's "
                 "`failover_budget` (and what the faults say that things take longer), or those after one fault "
                 "were so together; or it was longer than 2 s, or several were so together, and there was no fault that "
                 "they came of. So is it where a service answered, and acknowledged none of the records that it was "
@@ -54,9 +54,9 @@ def liveness(history: History) -> CheckResult:
     budget together; one that costs nothing begins nothing new.
     """
     tally = Tally("liveness at the end")
-    found, without_record, without_part = outages(history), unwritten(history), apart(history)
+    found, without_record, without_part = outages(history), write_outages(history), apart(history)
     expected = expected_outages(history)
-    when, causes = impairments(history), Causes(history)
+    when, causes = impairment_timeline(history), Causes(history)
     notes = []
     for name, service in history.topology.services.items():
         if not serves_clients(service):
@@ -85,7 +85,7 @@ def liveness(history: History) -> CheckResult:
             notes.append(f"{name} had no outage")
         elif not excuses:
             notes.append(f"{name} was back within {longest:.3f} s, budget {service.failover_budget:g} s")
-    return tally.finding("; ".join(notes) or "there is no service that clients could ask")
+    return tally.result("; ".join(notes) or "there is no service that clients could ask")
 
 
 def apart(history: History) -> list[Outage]:
@@ -94,17 +94,17 @@ def apart(history: History) -> list[Outage]:
     which its clients were answered, and a node was seen to have a part only: they ask at one of several addresses."""
     found = []
     for name, service in history.topology.services.items():
-        if service.active != "one" or not parts(history, name):
+        if service.active != "one" or not ownership_keys(history, name):
             continue
-        ready_ns, since_ns = history.ready_ns() or history.start_ns, began(history, name)
+        ready_ns, since_ns = history.ready_ns() or history.start_ns, first_owned_ns(history, name)
         lacking = [(ready_ns, since_ns, None, None)] if since_ns != ready_ns else []
-        lacking += [(one.begin_ns, one.end_ns, one.old, one.new) for one in interruptions(history, name)]
+        lacking += [(one.begin_ns, one.end_ns, one.old_owner, one.new_owner) for one in interruptions(history, name)]
         for begin_ns, until_ns, old, new in lacking:
             end_ns = history.end_ns if until_ns is None else until_ns
             outage = Outage(name, begin_ns, until_ns, (end_ns - begin_ns) / SECOND, 2 * TRUSTED_LATE_NS / SECOND,
                             owner_before=old, owner_after=new)
             if begin_ns < end_ns and (not serves_clients(service) or (
-                    is_beyond(history, outage) and _is_there_in_part(history, name, end_ns))):
+                    exceeds_client_outages(history, outage) and _is_there_in_part(history, name, end_ns))):
                 found.append(outage)
     return found
 
@@ -113,7 +113,7 @@ def _is_there_in_part(history: History, name: str, end_ns: int) -> bool:
     """Whether a node had a part of the service ``name`` until ``end_ns``, so that it is known what it lacked."""
     return any(held.start.latest_ns < end_ns and (held.end is None or held.end.latest_ns >= end_ns)
                and history.power_at(held.node, end_ns - 1) == ON
-               for key in parts(history, name) for held in history.facts.get(key, ()))
+               for key in ownership_keys(history, name) for held in history.facts.get(key, ()))
 
 
 def _judge_unasked(history: History, tally: Tally, name: str, found: list[Outage],
@@ -163,7 +163,7 @@ def _limit_s(history: History, outage: Outage, excused_ns: int | None, when: lis
 
 def slowdown(history: History) -> float:
     """How much slower than real ones the scenario's machines are."""
-    return next((float(event.data.get("slowdown", 1)) for event in history.kinds("ready")), 1.0)
+    return next((float(event.data.get("slowdown", 1)) for event in history.events_of("ready")), 1.0)
 
 
 def _not_fenced(history: History, outage: Outage, until_ns: int) -> str:
@@ -184,9 +184,9 @@ def _judge_stretch(history: History, tally: Tally, outage: Outage, begin_ns: int
     is_open = outage.end_ns is None and last
     begun = f"{outage.service} {lacked} from {history.at(begin_ns)}"
     until = "to the end" if is_open else f"to {history.at(until_ns)}"
-    took_s = host_took(history.kinds("host.waited"), begin_ns, until_ns)
+    took_s = host_delay_s(history.events_of("host.waited"), begin_ns, until_ns)
     if seconds - outage.plus_minus - took_s > limit_s:
-        host = f"; the host took {took_s:.1f} s of them" if took_s >= LITTLE else ""
+        host = f"; the host took {took_s:.1f} s of them" if took_s >= NEGLIGIBLE_S else ""
         tally.add(Verdict.FAIL, begin_ns, f"{begun} {until}: {seconds:.3f} s, budget {limit_s:g} s{host}"
                                           f"{_not_fenced(history, outage, until_ns)}")
     elif seconds - outage.plus_minus > limit_s:
@@ -203,8 +203,8 @@ def _judge_stretch(history: History, tally: Tally, outage: Outage, begin_ns: int
 def _judge_together(history: History, tally: Tally, mine: list[Outage], when: list[tuple[int, Impairment]]) -> None:
     """Several outages of a service in the wake of one fault are one loss for its clients, each within the budget or
     not."""
-    harmless = {record.id for record in fault_records(history) if record.cost == Impact()}
-    begun = sorted({event.t_ns for event in history.kinds("fault.begin", "fault.healed")
+    harmless = {record.id for record in fault_records(history) if record.impact == Impact()}
+    begun = sorted({event.t_ns for event in history.events_of("fault.begin", "fault.healed")
                     if str(event.data.get("id")) not in harmless})
     incidents: dict[int, list[Outage]] = defaultdict(list)
     for outage in mine:
@@ -219,9 +219,9 @@ def _judge_together(history: History, tally: Tally, mine: list[Outage], when: li
             _slower_s(outage, outage.end_ns or history.end_ns, when) for outage in several)
         if len(several) < 2 or seconds <= limit_s:
             continue
-        took_s = sum(host_took(history.kinds("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
+        took_s = sum(host_delay_s(history.events_of("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
                      for outage in several)
-        host = f"; the host took {took_s:.1f} s of them" if took_s >= LITTLE else ""
+        host = f"; the host took {took_s:.1f} s of them" if took_s >= NEGLIGIBLE_S else ""
         tally.add(Verdict.FAIL if seconds - error - took_s > limit_s else Verdict.UNKNOWN, first.start_ns,
                   f"{first.service} did not answer {len(several)} times from {history.at(first.start_ns)} to "
                   f"{history.at(last.end_ns or history.end_ns)}, after one fault: {seconds:.3f} s together (error "
@@ -233,7 +233,7 @@ def _stretches(history: History, outage: Outage, end_ns: int, when: list[tuple[i
     """The outage cut where it began or ceased to be excused: (from, to, why it is excused or None)."""
     excuse = _Excuse(history.topology, outage, was_interrupted(history, outage.service, outage.start_ns, end_ns),
                      _unclean(history, outage.start_ns, end_ns))
-    (_, now), *later = in_force(when, outage.start_ns, end_ns)
+    (_, now), *later = impairments_during(when, outage.start_ns, end_ns)
     begin_ns, current = outage.start_ns, excuse.of(now)
     for at_ns, impairment in later:
         why = excuse.of(impairment)
@@ -245,7 +245,7 @@ def _stretches(history: History, outage: Outage, end_ns: int, when: list[tuple[i
 
 def _slower_s(outage: Outage, end_ns: int, when: list[tuple[int, Impairment]]) -> float:
     """For how much longer it may have taken, by what was in force at any time of it."""
-    return max(impairment.cost.slower_s for _, impairment in in_force(when, outage.start_ns, end_ns))
+    return max(impairment.impact.slower_s for _, impairment in impairments_during(when, outage.start_ns, end_ns))
 
 
 @dataclass(slots=True)
@@ -262,13 +262,13 @@ class _Excuse:
         """Why the service can't be expected to run ``now``, with what is in force; None if it must."""
         name, topology = self.outage.service, self.topology
         owner = self.outage.owner_before
-        nodes = topology.preferred_nodes(name) if owner is None or spread(topology, name) else [owner]
-        victims = legitimate_victims(topology, now.befell)
-        self.hit = self.hit or any(hits(topology, name, node, now.befell, victims) for node in nodes)
+        nodes = topology.preferred_nodes(name) if owner is None or spans_nodes(topology, name) else [owner]
+        victims = legitimate_victims(topology, now.damage_only)
+        self.hit = self.hit or any(affects_service(topology, name, node, now.damage_only, victims) for node in nodes)
         # who may be fenced, and can't be, holds the cluster up only where it wants to
-        cost = replace(now.cost, victims=now.cost.victims & self.unclean)
-        why = obstacle(topology, name, cost, goes_on=not (self.hit or self.stopped))
-        left_alone = name in now.cost.unmanaged or any((name, node) in now.cost.unmanaged_on for node in nodes)
+        cost = replace(now.impact, victims=now.impact.victims & self.unclean)
+        why = exemption_reason(topology, name, cost, stays_in_place=not (self.hit or self.stopped))
+        left_alone = name in now.impact.unmanaged or any((name, node) in now.impact.unmanaged_on for node in nodes)
         if why is None and self.hit and left_alone:
             why = "the cluster was told to leave it alone"
         return f"{why} (in force: {', '.join(now.faults)})" if why and now.faults else why
@@ -280,7 +280,7 @@ def _unclean(history: History, begin_ns: int, end_ns: int) -> frozenset[str]:
     if "unclean.watch" not in history.by_kind:
         return frozenset(history.topology.service_nodes)
     wanted = set()
-    for event in history.kinds("unclean", "bmc.request", "power.off"):
+    for event in history.events_of("unclean", "bmc.request", "power.off"):
         if event.t_ns - event.late_ns > end_ns:
             continue
         if event.kind == "power.off" and event.t_ns <= begin_ns:
@@ -298,7 +298,7 @@ def _recovery_s(history: History, outage: Outage, excused_ns: int, when: list[tu
     that is begun when it is there again, and until then ``form_deadline`` is given; as it is where a storage host had
     been off (that it boots, the excuse has waited for); one that hung goes on where it was."""
     topology = history.topology
-    states = [impairment.cost for _, impairment in in_force(when, outage.start_ns, outage.end_ns or history.end_ns)]
+    states = [impairment.impact for _, impairment in impairments_during(when, outage.start_ns, outage.end_ns or history.end_ns)]
     hosts, slower = set(topology.nodes_with("storage")), slowdown(history)
     deadline_s = topology.form_deadline * slower
     if any(hosts & (cost.lost | cost.left) for cost in states) and any(
@@ -310,12 +310,12 @@ def _recovery_s(history: History, outage: Outage, excused_ns: int, when: list[tu
                              topology.fencing.timeout * len(topology.fencing.in_order))
     if all(quorate_parts(topology, cost) for cost in states):
         return in_vain_s
-    formed_ns = history.quorate_ns(excused_ns)
+    formed_ns = history.first_quorate_ns(excused_ns)
     return min(deadline_s, ((history.log_end_ns if formed_ns is None else formed_ns) - excused_ns) / SECOND + in_vain_s)
 
 
 def _judge_last(history: History, tally: Tally, service: str) -> None:
-    requests = served(history, service)
+    requests = availability_requests(history, service)
     last_ns = max((request.t_ns for request in requests), default=history.start_ns)
     if history.end_ns - last_ns > _FRESH_NS:
         tally.add(Verdict.UNKNOWN, last_ns, f"whether {service} answered at the end is not known: the last request "

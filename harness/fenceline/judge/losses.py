@@ -9,9 +9,9 @@ from itertools import groupby
 from weakref import WeakKeyDictionary
 
 from fenceline.judge.exclusive import BMC_TOLERANCE_NS, CUTTING
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import OFF, History
-from fenceline.judge.impairment import impairments, stretches
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import OFF, History
+from fenceline.judge.timeline.impairment import impairment_timeline, impairment_spans
 from fenceline.judge.remotes import is_fenced_and_not_back
 from fenceline.model.cost import Impact
 from fenceline.model.event import Event
@@ -57,7 +57,7 @@ def _losses(history: History) -> tuple[Loss, ...]:
     #: When each member had each other one again, by the place in ``gone`` of its loss.
     back: dict[int, int] = {}
     missed: dict[tuple[str, str], int] = {}
-    for event in history.kinds("quorum"):
+    for event in history.events_of("quorum"):
         now = frozenset(event.data.get("members") or ())
         for node in sorted(now):
             if (place := missed.pop((event.node, node), None)) is not None:
@@ -77,8 +77,8 @@ def lost_remotes(history: History) -> Iterator[Loss]:
     in no membership; that nobody reached it follows from what was in force."""
     topology = history.topology
     for remote in topology.nodes_with("remote"):
-        every = stretches(impairments(history), history.start_ns, history.log_end_ns)
-        for is_lost, found in groupby(every, lambda one, remote=remote: _is_unreached(remote, one[2].cost)):
+        every = impairment_spans(impairment_timeline(history), history.start_ns, history.log_end_ns)
+        for is_lost, found in groupby(every, lambda one, remote=remote: _is_unreached(remote, one[2].impact)):
             if not is_lost:
                 continue
             (since_ns, until_ns, _), *more = found
@@ -103,7 +103,7 @@ def fenced_by_word(history: History, node: str, begin_ns: int, until_ns: int) ->
                if event.node == node and begin_ns <= event.t_ns <= until_ns]
     cutting = [event for event in answers if event.data.get("action") in CUTTING]
     refused = [str(event.data.get("error")) for event in cutting if not event.data.get("ok")]
-    is_fenced = (any(event.node == node and begin_ns <= event.t_ns <= until_ns for event in history.fenced())
+    is_fenced = (any(event.node == node and begin_ns <= event.t_ns <= until_ns for event in history.fencing_events())
                  or len(refused) < len(cutting)
                  or not refused and any(event.data.get("ok") and history.power_at(node, event.t_ns) == OFF
                                         for event in answers))
@@ -139,9 +139,9 @@ def stopped_ns(history: History, node: str, loss: Event) -> int:
 
 def _words(history: History, node: str) -> list[Event]:
     """Whatever may tell that ``node`` has stopped, or was shut out of its disk, in order."""
-    by_hand = {record.id for record in fault_records(history) if node in record.cost.said_off}
-    found = [event for event in history.fenced() if event.kind == "scsi.key" and event.node == node]
-    for event in history.kinds("bmc.done", "power.on", "fault.injected"):
+    by_hand = {record.id for record in fault_records(history) if node in record.impact.said_off}
+    found = [event for event in history.fencing_events() if event.kind == "scsi.key" and event.node == node]
+    for event in history.events_of("bmc.done", "power.on", "fault.injected"):
         if event.kind == "fault.injected":
             counts = str(event.data.get("id")) in by_hand
         elif event.kind == "power.on":

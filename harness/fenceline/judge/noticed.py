@@ -6,7 +6,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.history import History
+from fenceline.judge.timeline.history import History
 from fenceline.model.cost import Impact
 from fenceline.model.damage import patience_s
 

@@ -7,13 +7,13 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.demand import hits, legitimate_victims
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import History
-from fenceline.judge.host import without_host
-from fenceline.judge.impairment import Impairment, in_force
-from fenceline.judge.requests import SLOW_NS, Request, served
-from fenceline.judge.stints import owner
+from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.host_load import judge_overrun
+from fenceline.judge.timeline.impairment import Impairment, impairments_during
+from fenceline.judge.timeline.requests import SLOW_NS, Request, availability_requests
+from fenceline.judge.timeline.ownership import owner_at
 
 #: Who fails nothing for so long (ns) has recovered.
 _WELL_NS = 2 * SECOND
@@ -31,7 +31,7 @@ def judge_partly(history: History, tally: Tally, name: str, when: list[tuple[int
         if (seconds <= budget_s or failed < _SHARE * (failed + answered)
                 or _is_hit(history, name, begin_ns, end_ns, when)):
             continue
-        verdict, doubt = without_host(history.kinds("host.waited"), begin_ns, end_ns, seconds, budget_s)
+        verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, budget_s)
         tally.add(verdict, begin_ns,
                   f"{name} failed {failed} of {failed + answered} requests from {history.at(begin_ns)} to "
                   f"{history.at(end_ns)}, all the time: {seconds:.3f} s, budget {budget_s:g} s{doubt}")
@@ -41,7 +41,7 @@ def _spells(history: History, name: str) -> Iterator[tuple[int, int, int, int]]:
     """Each time in which requests failed again and again between good answers: (from, to, how many failed, how many
     did not). Without those of an outage, in which none is answered for a second."""
     ready_ns = history.ready_ns() or history.start_ns
-    requests = [request for request in served(history, name) if request.sent_ns > ready_ns]
+    requests = [request for request in availability_requests(history, name) if request.sent_ns > ready_ns]
     good = sorted(request.t_ns for request in requests if not _is_lost(request))
     found: list[list[int]] = []
     for sent_ns in sorted(request.sent_ns for request in requests if _is_lost(request)):
@@ -62,8 +62,8 @@ def _is_lost(request: Request) -> bool:
 
 def _is_hit(history: History, name: str, begin_ns: int, end_ns: int, when: list[tuple[int, Impairment]]) -> bool:
     """Whether something in force has to do with who has the service, or with all that is slow."""
-    topology, who = history.topology, owner(history, name, begin_ns)
+    topology, who = history.topology, owner_at(history, name, begin_ns)
     nodes = [who] if who is not None else topology.preferred_nodes(name)
-    return any(now.cost.slower_s or now.cost.restless or any(
-        hits(topology, name, node, now.cost, legitimate_victims(topology, now.cost)) for node in nodes)
-        for _, now in in_force(when, begin_ns, end_ns))
+    return any(now.impact.slower_s or now.impact.restless or any(
+        affects_service(topology, name, node, now.impact, legitimate_victims(topology, now.impact)) for node in nodes)
+        for _, now in impairments_during(when, begin_ns, end_ns))

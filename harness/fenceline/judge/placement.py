@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.causes import Causes, outsiders
-from fenceline.judge.findings import Tally, after, overlap
+from fenceline.judge.check_results import Tally, is_after, check_overlap
 from fenceline.judge.fit import is_free, judge_preference
-from fenceline.judge.history import BASELINE_NS, Ended, History, Interval, action, part_keys
-from fenceline.judge.impairment import impairments
-from fenceline.judge.promise import promise
-from fenceline.judge.stints import parts
+from fenceline.judge.timeline.history import BASELINE_NS, Ended, History, Interval, describe_start, resource_keys
+from fenceline.judge.timeline.impairment import impairment_timeline
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.ownership import ownership_keys
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -19,8 +19,8 @@ from fenceline.model.verdict import CheckResult, Verdict
 APART_NS = 5 * SECOND
 
 
-@promise("placement", order=110, says="every service was where it belongs",
-         breaks="a service started while one that it comes `after` did not run, or that one stopped first; two "
+@invariant("placement", order=110, step_text="every service was where it belongs",
+         violated_when="a service started while one that it comes `after` did not run, or that one stopped first; two "
                 "that are `apart_from` each other were on one node; two that are `colocated_with`, or in one sync "
                 "group, were on two for 5 s; one whose failover domain is `restricted` was outside of it; one that "
                 "left its node came to another one than its domain prefers of those that were fit to run it")
@@ -32,7 +32,7 @@ def placement(history: History) -> CheckResult:
     that shows is; it has started when its last one is there.
     """
     tally = Tally("placement", outsiders(history))
-    judged, when, causes = [], impairments(history), Causes(history)
+    judged, when, causes = [], impairment_timeline(history), Causes(history)
     for name, service in history.topology.services.items():
         for bond, judge in (("after", _judge_order), ("apart_from", _judge_apart), ("colocated_with", _judge_beside)):
             for other in getattr(service, bond):
@@ -47,7 +47,7 @@ def placement(history: History) -> CheckResult:
         if is_free(history, name):
             judged.append(f"{name} where its failover domain prefers it")
             judge_preference(history, tally, name, when, causes)
-    return tally.finding("; ".join(judged) if judged else "not judged: no service depends on another")
+    return tally.result("; ".join(judged) if judged else "not judged: no service depends on another")
 
 
 def _synced(topology: Topology, name: str) -> Iterator[str]:
@@ -57,7 +57,7 @@ def _synced(topology: Topology, name: str) -> Iterator[str]:
 
 
 def _held(history: History, name: str, last: bool = False) -> tuple[Interval, ...]:
-    keys = part_keys(history.topology.services[name])
+    keys = resource_keys(history.topology.services[name])
     return history.facts.get(keys[-1 if last else 0], ()) if keys else ()
 
 
@@ -81,8 +81,8 @@ def _judge_order(history: History, tally: Tally, name: str, other: str) -> None:
         for mine in _held(history, name):
             if theirs.node != mine.node and history.topology.services[other].active == "all":
                 continue  # it still has its own
-            begun = after(mine.start, theirs.end)
-            over = mine.end is not None and (mine.ended is Ended.OFF or after(mine.end, theirs.end) is not False)
+            begun = is_after(mine.start, theirs.end)
+            over = mine.end is not None and (mine.ended is Ended.OFF or is_after(mine.end, theirs.end) is not False)
             if begun and not over:
                 tally.add(Verdict.FAIL, theirs.end.latest_ns, f"{other} stopped on {theirs.node} at "
                           f"{history.at(theirs.end.latest_ns)}, before {name}, which still ran on {mine.node}",
@@ -91,8 +91,8 @@ def _judge_order(history: History, tally: Tally, name: str, other: str) -> None:
 
 def _during(one: Interval, mine: Interval) -> bool | None:
     """Whether ``mine`` began while ``one`` lasted; None where the error bounds leave it open."""
-    begun = after(one.start, mine.start)
-    ended = False if one.end is None else after(one.end, mine.start)
+    begun = is_after(one.start, mine.start)
+    ended = False if one.end is None else is_after(one.end, mine.start)
     if begun and ended is False:
         return True
     return False if begun is False or ended else None
@@ -102,9 +102,9 @@ def _judge_domain(history: History, tally: Tally, name: str) -> None:
     """Nothing of a service is on a node outside of its failover domain, where that is restricted. A port alone may be
     that of another program."""
     outside = set(history.topology.service_nodes) - set(history.topology.preferred_nodes(name))
-    for key in (key for key in parts(history, name) if key[0] != "listen"):
+    for key in (key for key in ownership_keys(history, name) if key[0] != "listen"):
         for held in (one for one in history.facts.get(key, ()) if one.node in outside):
-            tally.add(Verdict.FAIL, held.start.latest_ns, f"{held.node}, which may never run {name}, {action(key)} at "
+            tally.add(Verdict.FAIL, held.start.latest_ns, f"{held.node}, which may never run {name}, {describe_start(key)} at "
                       f"{history.at(held.start.latest_ns)}", *held.events)
 
 
@@ -113,7 +113,7 @@ def _judge_apart(history: History, tally: Tally, name: str, other: str) -> None:
         for theirs in _held(history, other):
             if mine.node != theirs.node:
                 continue
-            verdict, at_ns = overlap(mine, theirs)
+            verdict, at_ns = check_overlap(mine, theirs)
             if verdict is not Verdict.PASS:
                 tally.add(verdict, at_ns, f"{name} and {other} were both on {mine.node} at {history.at(at_ns)}",
                           *mine.events, *theirs.events)

@@ -7,12 +7,12 @@ from dataclasses import replace
 from itertools import combinations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.begun import begun
-from fenceline.judge.demand import has_quorum
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.findings import Tally, after
-from fenceline.judge.history import QUORUM, Edge, Ended, History, Interval, Key, action, part_key
-from fenceline.judge.promise import promise
+from fenceline.judge.timeline.resource_actions import action_begin_event
+from fenceline.judge.exemptions.survivability import has_quorum
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.check_results import Tally, is_after
+from fenceline.judge.timeline.history import QUORUM, Edge, Ended, History, Interval, Key, describe_start, resource_key
+from fenceline.judge.registry import invariant
 from fenceline.judge.unled import unled
 from fenceline.model.cost import Impact
 from fenceline.model.damage import services_on
@@ -21,8 +21,8 @@ from fenceline.model.topology import Resource
 from fenceline.model.verdict import CheckResult, Verdict
 
 
-@promise("no service without quorum", order=70, safety=True, says="no service ran without quorum", needs=("quorum",),
-         breaks="a node without quorum, or one that took a minority for quorate, or that started and did not wait for "
+@invariant("no service without quorum", order=70, safety=True, step_text="no service ran without quorum", needs=("quorum",),
+         violated_when="a node without quorum, or one that took a minority for quorate, or that started and did not wait for "
                 "the other one, or two halves that both had the quorum device's vote, started a part of a service, "
                 "or still had one after `stop_within`; or a remote node did, whose members had none")
 def no_service_without_quorum(history: History) -> CheckResult:
@@ -35,7 +35,7 @@ def no_service_without_quorum(history: History) -> CheckResult:
     settings = history.topology.stack.quorum
     tally = Tally("no service without quorum")
     if settings.without_quorum == "ignore":
-        return tally.finding("not judged: the topology's without_quorum is ignore")
+        return tally.result("not judged: the topology's without_quorum is ignore")
     stops = settings.without_quorum != "freeze"
     limit_ns = int(settings.stop_within * SECOND)
     lacking = _joined([*(interval for intervals in history.quorum.values() for interval in intervals
@@ -54,11 +54,11 @@ def no_service_without_quorum(history: History) -> CheckResult:
             elif stops:
                 _judge_stop(history, tally, without, part, limit_ns)
     if not lacking:
-        return tally.finding("no node was without quorum")
+        return tally.result("no node was without quorum")
     names = ", ".join(sorted({interval.node for interval in lacking}))
     rest = f"and had stopped within {settings.stop_within:g} s" if stops else \
         "; stopping is not judged, as the topology's without_quorum is freeze"
-    return tally.finding(f"{names} started nothing while without quorum {rest}")
+    return tally.result(f"{names} started nothing while without quorum {rest}")
 
 
 def _minorities(history: History) -> list[Interval]:
@@ -72,7 +72,7 @@ def _minorities(history: History) -> list[Interval]:
     found = []
     for node in topology.cluster_nodes:
         has_seen_all = True
-        told = [event for event in history.kinds("quorum", "power.on")
+        told = [event for event in history.events_of("quorum", "power.on")
                 if event.node == node and not event.data.get("baseline")]
         for event, following in zip(told, [*told[1:], None], strict=False):
             members = frozenset(event.data.get("members") or ())
@@ -110,7 +110,7 @@ def _halves(history: History) -> list[Interval]:
 
 def _quorate_views(history: History, node: str) -> Iterator[tuple[int, int, frozenset[str]]]:
     """(from, to in ns, the members) of each time in which ``node`` was quorate."""
-    told = [event for event in history.kinds("quorum", "power.off") if event.node == node]
+    told = [event for event in history.events_of("quorum", "power.off") if event.node == node]
     for event, following in zip(told, [*told[1:], None], strict=False):
         if event.kind == "quorum" and event.data["quorate"]:
             end_ns = history.log_end_ns + 1 if following is None else following.t_ns - following.late_ns
@@ -126,8 +126,8 @@ def _has_part(history: History, nodes: frozenset[str], begin_ns: int, end_ns: in
 
 def _votes_at(history: History, event: Event) -> Impact:
     """How many votes were expected, by mistake, when ``event`` was told: one that was set right is no excuse."""
-    return Impact(votes=max((record.cost.votes for record in fault_records(history) if record.begin.t_ns <= event.t_ns
-                           and (record.over_ns is None or event.t_ns - event.late_ns <= record.over_ns)), default=0))
+    return Impact(votes=max((record.impact.votes for record in fault_records(history) if record.begin.t_ns <= event.t_ns
+                           and (record.ended_ns is None or event.t_ns - event.late_ns <= record.ended_ns)), default=0))
 
 
 def _joined(lacking: list[Interval]) -> list[Interval]:
@@ -153,25 +153,25 @@ def _was_begun(history: History, without: Interval, part: Interval) -> bool:
         return True
     since_ns = max((one.end.latest_ns for one in history.facts[part.key] if one.node == part.node
                     and one.end is not None and one.start.latest_ns < part.start.latest_ns), default=history.start_ns)
-    told = begun(history, "start.begin", part.node, _parts_with(history, part.key), since_ns, part.start.latest_ns)
+    told = action_begin_event(history, "start.begin", part.node, _parts_with(history, part.key), since_ns, part.start.latest_ns)
     return told is not None and told.t_ns - told.late_ns < lost_ns
 
 
 def _parts_with(history: History, key: Key) -> list[tuple[str, Resource]]:
     """(service, part of its group) of those that a node shows by ``key``."""
     return [(name, part) for name, service in history.topology.services.items() for part in service.group
-            if part_key(part) == key]
+            if resource_key(part) == key]
 
 
 def _judge_start(history: History, tally: Tally, without: Interval, part: Interval) -> None:
-    regained = False if without.end is None else after(without.end, part.start)
+    regained = False if without.end is None else is_after(without.end, part.start)
     if regained:
         return
     verdict = Verdict.FAIL if regained is False else Verdict.UNKNOWN
     doubt = "" if regained is False else f"; within the error bounds it may have regained it at " \
         f"{history.at(without.end.latest_ns)} before that"
     tally.add(verdict, part.start.latest_ns,
-              f"{part.node} {action(part.key)} at {history.at(part.start.latest_ns)}, though it had no quorum since "
+              f"{part.node} {describe_start(part.key)} at {history.at(part.start.latest_ns)}, though it had no quorum since "
               f"{history.at(without.start.latest_ns)}{doubt}", *without.events, *part.events)
 
 
@@ -186,7 +186,7 @@ def _judge_stop(history: History, tally: Tally, without: Interval, part: Interva
     kept = "to the end of the log" if part.end is None else f"until {history.at(part.end.latest_ns)}"
     tally.add(Verdict.FAIL, due_ns,
               f"{part.node} lost quorum at {history.at(lost_ns)} and kept what it had when it "
-              f"{action(part.key)} at {history.at(part.start.latest_ns)}, {kept}: more than "
+              f"{describe_start(part.key)} at {history.at(part.start.latest_ns)}, {kept}: more than "
               f"{limit_ns / SECOND:g} s of executing", *without.events, *part.events)
 
 
@@ -197,17 +197,17 @@ def _left_alone_until(history: History, part: Interval, lost_ns: int, limit_ns: 
     if part.key[0] == "primary":
         services |= services_on(history.topology, str(part.key[1]))
     for record in fault_records(history):
-        over_ns = history.log_end_ns if record.over_ns is None else record.over_ns
+        over_ns = history.log_end_ns if record.ended_ns is None else record.ended_ns
         if record.begin.t_ns <= lost_ns + limit_ns and over_ns > lost_ns and (
-                services & record.cost.unmanaged or services & {
-                    name for name, node in record.cost.unmanaged_on if node == part.node}):
+                services & record.impact.unmanaged or services & {
+                    name for name, node in record.impact.unmanaged_on if node == part.node}):
             lost_ns = over_ns
     return lost_ns
 
 
 def _after_executing(history: History, node: str, from_ns: int, needed_ns: int) -> int | None:
     """The moment by which ``node`` has executed for ``needed_ns`` since ``from_ns``; None if it never has."""
-    for running in history.executing(node):
+    for running in history.running_intervals(node):
         begin = max(from_ns, running.start.latest_ns)
         end = None if running.end is None else running.end.earliest_ns
         if end is not None and end <= begin:

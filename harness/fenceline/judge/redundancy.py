@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.demand import cut_off
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import History
+from fenceline.judge.exemptions.survivability import partition_victims
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History
 from fenceline.model.event import Event
 
 _POWER = ("power.on", "power.off", "power.paused", "power.resumed")
@@ -104,8 +104,8 @@ class _Standby:
         record = self._records.get(str(event.data.get("id")))
         if record is None:
             return False
-        cost = record.cost
-        if not (cost.lost | cost.left | cost.unfit | cut_off(self._topology, cost)) & self._nodes:
+        cost = record.impact
+        if not (cost.lost | cost.left | cost.unfit | partition_victims(self._topology, cost)) & self._nodes:
             return False
         (self._unfit.add if event.kind == "fault.injected" else self._unfit.discard)(record.id)
         return True

@@ -9,9 +9,9 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exclusive import pairs
-from fenceline.judge.findings import Tally, overlap
-from fenceline.judge.history import OFF, History
-from fenceline.judge.promise import promise
+from fenceline.judge.check_results import Tally, check_overlap
+from fenceline.judge.timeline.history import OFF, History
+from fenceline.judge.registry import invariant
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -32,12 +32,12 @@ def judge_primaries(history: History, tally: Tally) -> str:
     """
     dual = {one.name for one in history.topology.storage.drbd if one.dual_primary}
     seen = []
-    for key, intervals in history.held("primary"):
+    for key, intervals in history.intervals_by_key("primary"):
         if key[1] in dual:
             continue
         seen.append(f"{key[1]}: {', '.join(sorted({interval.node for interval in intervals})) or 'nobody'}")
         for one, other in pairs(intervals):
-            verdict, at_ns = overlap(one, other)
+            verdict, at_ns = check_overlap(one, other)
             if verdict is not Verdict.PASS:
                 was = "was" if verdict is Verdict.FAIL else "may have been"
                 tally.add(verdict, at_ns, f"{key[1]} {was} primary on {one.node} and {other.node} at once, at "
@@ -45,8 +45,8 @@ def judge_primaries(history: History, tally: Tally) -> str:
     return "; ".join(seen)
 
 
-@promise("no split brain", order=30, safety=True, says="no replica had a history of its own", needs=("DRBD",),
-         breaks="two replicas of a DRBD resource met with histories of their own: DRBD itself tells (its `split-"
+@invariant("no split brain", order=30, safety=True, step_text="no replica had a history of its own", needs=("DRBD",),
+         violated_when="two replicas of a DRBD resource met with histories of their own: DRBD itself tells (its `split-"
                 "brain` helpers); or one that was half filled, or behind, was taken for good by force")
 def no_split_brain(history: History) -> CheckResult:
     """No two replicas of a DRBD resource ever met with histories of their own: DRBD itself tells when they do. And none
@@ -56,7 +56,7 @@ def no_split_brain(history: History) -> CheckResult:
     """
     tally = Tally("no split brain")
     told: dict[str, list[Event]] = defaultdict(list)
-    for event in history.kinds("drbd.helper"):
+    for event in history.events_of("drbd.helper"):
         if event.data.get("helper") in SPLIT_BRAIN:
             told[str(event.data.get("resource"))].append(event)
     for name, events in told.items():
@@ -68,7 +68,7 @@ def no_split_brain(history: History) -> CheckResult:
                   f"{history.at(now.t_ns)}, without the other one, though it was {STALE[before.data['disk']]} since "
                   f"{history.at(before.t_ns)}", before, now)
     names = ", ".join(one.name for one in history.topology.storage.drbd)
-    return tally.finding(f"no split brain: {names}" if names else "not judged: no DRBD")
+    return tally.result(f"no split brain: {names}" if names else "not judged: no DRBD")
 
 
 def _forced(history: History) -> Iterator[tuple[Event, Event]]:
@@ -76,10 +76,10 @@ def _forced(history: History) -> Iterator[tuple[Event, Event]]:
     the cluster is ready somebody has to say which one is the first."""
     last: dict[tuple[str | None, str], Event] = {}
     links: dict[tuple[str | None, str], list[Event]] = defaultdict(list)
-    for event in history.kinds("drbd.connection"):
+    for event in history.events_of("drbd.connection"):
         links[event.node, str(event.data.get("resource"))].append(event)
     ready_ns = history.ready_ns()
-    for event in history.kinds("drbd.disk"):
+    for event in history.events_of("drbd.disk"):
         key = event.node, str(event.data.get("resource"))
         before, last[key] = last.get(key), event
         if (before is None or ready_ns is None or event.t_ns <= ready_ns or before.data.get("disk") not in STALE

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from fenceline.judge.history import Edge, Ended, History, Interval, Key
+from fenceline.judge.timeline.history import Edge, Ended, History, Interval, Key
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 

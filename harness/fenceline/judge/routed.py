@@ -9,13 +9,13 @@ from collections.abc import Iterable
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, owed
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import History
-from fenceline.judge.host import host_took
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.host_load import host_delay_s
 from fenceline.judge.liveness import BEYOND_NS
-from fenceline.judge.outages import outages, routed_outages
-from fenceline.judge.promise import promise
-from fenceline.judge.requests import ROUTED, requests_of
+from fenceline.judge.timeline.outages import outages, routed_outages
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.requests import ROUTED, requests_of
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 
 #: So long (ns) after the other clients are served again, those behind a router must be, whatever the budget still has:
@@ -23,8 +23,8 @@ from fenceline.model.verdict import CheckResult, Outage, Verdict
 _AFTER_NS = 3 * SECOND
 
 
-@promise("clients behind a router", order=240,
-         breaks="an outage of a client whose router keeps its neighbour entries for minutes was longer than the "
+@invariant("clients behind a router", order=240,
+         violated_when="an outage of a client whose router keeps its neighbour entries for minutes was longer than the "
                 "budget, and than 3 s after the other clients were served again. Dropped announcements excuse "
                 "nothing here")
 def behind_a_router(history: History) -> CheckResult:
@@ -56,7 +56,7 @@ def behind_a_router(history: History) -> CheckResult:
             notes.append(f"{name} was away to the end, and not for them alone")
         else:
             notes.append(f"{name} had no outage" if longest is None else f"{name} was back within {longest:.3f} s")
-    return tally.finding("; ".join(notes) or "nobody asked by way of a router")
+    return tally.result("; ".join(notes) or "nobody asked by way of a router")
 
 
 def still_away(history: History) -> Iterable[tuple[str, int]]:
@@ -92,7 +92,7 @@ def _judge(history: History, tally: Tally, outage: Outage, direct: list[Outage])
     words = f"{outage.service} did not answer a client behind a router from {history.at(outage.start_ns)}"
     until = "to the end" if outage.end_ns is None else f"to {history.at(end_ns)}"
     answered = f", though others were answered; it had to until {history.at(due_ns)}"
-    took_s = host_took(history.kinds("host.waited"), outage.start_ns, end_ns)
+    took_s = host_delay_s(history.events_of("host.waited"), outage.start_ns, end_ns)
     if end_ns - error_ns > due_ns and end_ns - error_ns - took_s * SECOND <= due_ns:
         tally.add(Verdict.UNKNOWN, outage.start_ns, f"{words} {until}, {outage.seconds:.3f} s{answered}; but for "
                   f"{took_s:.1f} s of them machines that had something to do waited for a CPU of the host")

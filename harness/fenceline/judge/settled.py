@@ -12,14 +12,14 @@ from itertools import islice, pairwise
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.causes import Causes, outsiders
-from fenceline.judge.demand import together
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import History
-from fenceline.judge.host import host_took
-from fenceline.judge.impairment import impairments
+from fenceline.judge.exemptions.survivability import connected_partitions
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.host_load import host_delay_s
+from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.judge.liveness import slowdown
-from fenceline.judge.promise import promise
+from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
 from fenceline.model.cost import Impact
 from fenceline.model.event import Event
@@ -37,8 +37,8 @@ _ASKED_AGAIN_NS = 30 * SECOND
 _BUDGET_S = 45.0
 
 
-@promise("membership settles", order=200, says="the membership settled", needs=("quorum",),
-         breaks="more than five times token and consensus (heartbeat: `deadtime` and `keepalive`) after the last cause "
+@invariant("membership settles", order=200, step_text="the membership settled", needs=("quorum",),
+         violated_when="more than five times token and consensus (heartbeat: `deadtime` and `keepalive`) after the last cause "
                 "(a fault, its healing, a machine, its cluster software or a cable that goes or comes) three "
                 "memberships or more were formed in a row, or one was for longer than that without a member that "
                 "executed. Faults in force give what they cost: their seconds, or, where links lose a part or come "
@@ -50,7 +50,7 @@ def membership_settles(history: History) -> CheckResult:
     tally = Tally("membership settles")
     round_s = history.topology.stack.forming_s
     if round_s is None:
-        return tally.finding(f"{history.topology.stack.kind} knows no membership")
+        return tally.result(f"{history.topology.stack.kind} knows no membership")
     allowed_ns = round(_ROUNDS * round_s * SECOND * slowdown(history))
     causes, faults = _causes(history), Causes(history)
     formed = 0
@@ -68,7 +68,7 @@ def membership_settles(history: History) -> CheckResult:
                       f"{node} had {len(row)} new memberships from {history.at(row[0].t_ns)} to "
                       f"{history.at(row[-1].t_ns)}, one every {each_s:.1f} s, without a new cause: they had to settle "
                       f"within {allowed_ns / SECOND:g} s{doubt}", *row)
-    return tally.finding(f"at most {formed} memberships were formed, the last ones for a cause")
+    return tally.result(f"at most {formed} memberships were formed, the last ones for a cause")
 
 
 def _judge_missed(history: History, tally: Tally, node: str, changes: list[Event], unforced: list[Event],
@@ -76,8 +76,8 @@ def _judge_missed(history: History, tally: Tally, node: str, changes: list[Event
     """Nobody whom no fault has to do with, or none any more, is missed for longer than it may take to settle, while it
     executes: a hiccup is over by then, and who is lost was to be fenced. That a cluster which was healed does not get
     whole, "whole again" tells."""
-    told_ns = next((event.t_ns for event in history.kinds("healing") if any(
-        whole.data.get("problems") for whole in history.kinds("whole"))), history.log_end_ns)
+    told_ns = next((event.t_ns for event in history.events_of("healing") if any(
+        whole.data.get("problems") for whole in history.events_of("whole"))), history.log_end_ns)
     told = [event for event in history.by_kind.get("quorum", ()) if event.node == node]
     places = {id(event): place for place, event in enumerate(told)}  # by what they say, thousands take half a minute
     for event in changes:
@@ -115,7 +115,7 @@ def _without_cause(history: History, faults: Causes, two: tuple[str, str], misse
 def _may_hear(history: History, faults: Causes, two: tuple[str, str], ns: int) -> bool:
     """Whether no fault in force at ``ns`` keeps ``two`` from hearing each other on every network."""
     unheard = frozenset(link for cause in faults.in_force(ns) for link in cause.cost.unheard)
-    return any(part.issuperset(two) for part in together(history.topology, Impact(unheard=unheard)))
+    return any(part.issuperset(two) for part in connected_partitions(history.topology, Impact(unheard=unheard)))
 
 
 def _changes(history: History, node: str) -> list[Event]:
@@ -135,12 +135,12 @@ def _causes(history: History) -> list[tuple[int, int]]:
     """(from, until) in ns of all that may move members: the memberships of that time, and of ``allowed`` after it, have
     a cause."""
     found = [(history.start_ns, history.ready_ns() or history.start_ns)]
-    found += [(event.t_ns - event.late_ns, event.t_ns) for event in history.kinds(
+    found += [(event.t_ns - event.late_ns, event.t_ns) for event in history.events_of(
         "power.on", "power.off", "power.paused", "power.resumed", "link.down", "link.up", "agent.start", "fault.begin",
         "fault.injected", "fault.confirmed", "fault.healed", "fault.unhealed")]
     for record in fault_records(history):
-        cost = record.cost
-        begin_ns, healed_ns = record.begin.t_ns, record.over_ns or history.log_end_ns
+        cost = record.impact
+        begin_ns, healed_ns = record.begin.t_ns, record.ended_ns or history.log_end_ns
         if cost.restless or cost.unsteady:
             found.append((begin_ns, healed_ns + round(cost.slower_s * SECOND)))
         else:
@@ -171,18 +171,18 @@ def _rows(events: list[Event], gap_ns: int) -> list[list[Event]]:
 def _doubt(history: History, row: list[Event]) -> str:
     """Why the row proves nothing: a fault was in force that does not say what it costs (a log of before they did), or
     the members were starved: who is not run loses the token."""
-    took_s = host_took(history.kinds("host.waited"), row[0].t_ns, row[-1].t_ns)
+    took_s = host_delay_s(history.events_of("host.waited"), row[0].t_ns, row[-1].t_ns)
     if 2 * took_s * SECOND >= row[-1].t_ns - row[0].t_ns:
         return f"; but for {took_s:.1f} s of them machines that had something to do waited for a CPU of the host"
     for record in fault_records(history):
-        healed_ns = record.over_ns or history.log_end_ns
+        healed_ns = record.ended_ns or history.log_end_ns
         if "cost" not in record.begin.data and record.begin.t_ns <= row[-1].t_ns and healed_ns >= row[0].t_ns:
             return f"; whether {record.title} causes that is not known"
     return ""
 
 
-@promise("cluster answers", order=210, asked=True,
-         breaks="nobody who was asked could tell the cluster's state for longer than the longest "
+@invariant("cluster answers", order=210, needs_status=True,
+         violated_when="nobody who was asked could tell the cluster's state for longer than the longest "
                 "`failover_budget`, though a member that could was left and SSH reached it; UNKNOWN where one of "
                 "them could not be reached")
 def cluster_answers(history: History) -> CheckResult:
@@ -197,12 +197,12 @@ def cluster_answers(history: History) -> CheckResult:
         begin_ns = max(begin_ns, _nobody_left_until(history, begin_ns, silence[-1].t_ns))
         seconds = (silence[-1].t_ns - begin_ns) / SECOND
         longest_s = max(longest_s, seconds)
-        allowed_s = budget_s + sum(record.cost.slower_s for record in fault_records(history)
+        allowed_s = budget_s + sum(record.impact.slower_s for record in fault_records(history)
                                    if record.begin.t_ns <= silence[-1].t_ns
-                                   and (record.over_ns or history.log_end_ns) >= begin_ns)
+                                   and (record.ended_ns or history.log_end_ns) >= begin_ns)
         if seconds <= allowed_s:
             continue
-        took_s = host_took(history.kinds("host.waited"), begin_ns, silence[-1].t_ns)
+        took_s = host_delay_s(history.events_of("host.waited"), begin_ns, silence[-1].t_ns)
         away = sorted({node for event in silence for node in event.data.get("unreachable", ())})
         asked = sorted({node for event in silence for node in event.data.get("nodes", ())})
         doubt = f"; {', '.join(away)} could not be asked" if away else ""
@@ -212,7 +212,7 @@ def cluster_answers(history: History) -> CheckResult:
         tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, begin_ns, f"nobody could tell the cluster's state from "
                   f"{history.at(begin_ns)} to {history.at(silence[-1].t_ns)}, {seconds:.1f} s, budget {allowed_s:g} s: "
                   f"{', '.join(asked)} could be reached and did not{doubt}", *silence)
-    return tally.finding(f"it told its state within {longest_s:.1f} s" if longest_s > 0
+    return tally.result(f"it told its state within {longest_s:.1f} s" if longest_s > 0
                          else "it told its state whenever it was asked")
 
 
@@ -225,7 +225,7 @@ def _silences(history: History) -> list[list[Event]]:
     """The questions in a row that nobody could answer."""
     found: list[list[Event]] = []
     is_open = False
-    for event in history.kinds("state", "state.unknown"):
+    for event in history.events_of("state", "state.unknown"):
         if event.kind == "state":
             is_open = False
         elif is_open and int(event.data.get("asked_ns", event.t_ns)) - found[-1][-1].t_ns <= _ASKED_AGAIN_NS:
@@ -240,9 +240,9 @@ def _nobody_left_until(history: History, begin_ns: int, end_ns: int) -> int:
     """Until when (ns), within the span, every member was out of play; 0 where that was never so."""
     members = set(history.topology.cluster_nodes)
     until_ns = 0
-    when = impairments(history)
+    when = impairment_timeline(history)
     for (at_ns, impairment), following in zip(when, [*when[1:], None], strict=True):
         over_ns = end_ns if following is None else following[0]
-        if members <= impairment.cost.lost | impairment.cost.left and at_ns <= end_ns and over_ns > begin_ns:
+        if members <= impairment.impact.lost | impairment.impact.left and at_ns <= end_ns and over_ns > begin_ns:
             until_ns = min(over_ns, end_ns)
     return until_ns

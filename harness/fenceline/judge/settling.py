@@ -15,16 +15,16 @@ from operator import or_
 from fenceline.core.clock import SECOND
 from fenceline.judge.agreed import expected_outages, owed
 from fenceline.judge.announcements import awaited
-from fenceline.judge.demand import cut_off, has_quorum, obstacle, unfenceable
+from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, exemption_reason, unfenceable_nodes
 from fenceline.judge.exclusive import CUTTING
 from fenceline.judge.failback import staying
-from fenceline.judge.faultlog import FaultRecord, ends_ns, fault_records, serves_clients, was_off
-from fenceline.judge.history import OFF, ON, History
-from fenceline.judge.impairment import Impairment, impairments
+from fenceline.judge.timeline.fault_records import FaultRecord, scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
+from fenceline.judge.timeline.history import OFF, ON, History
+from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.liveness import apart, due_ns, slowdown
-from fenceline.judge.outages import outages, unwritten
+from fenceline.judge.timeline.outages import outages, write_outages
 from fenceline.judge.remotes import CONNECTION_S
-from fenceline.judge.requests import Request, served
+from fenceline.judge.timeline.requests import Request, availability_requests
 from fenceline.judge.routed import still_away
 from fenceline.judge.unfenced import unfenced
 from fenceline.model.cost import Impact
@@ -57,12 +57,12 @@ class Matter:
 
 def open_matters(history: History, now_ns: int) -> list[Matter]:
     """What is open at ``now_ns``, the end of ``history``; empty where everything has settled."""
-    impaired = impairments(history)[-1][1]
+    impaired = impairment_timeline(history)[-1][1]
     records = _made(history)
     found = [*unshown_matters(history, now_ns), *_timed(history, records), *_returning(history, records),
              *_listening(history),
              *_unanswered(history, records, impaired), *_away(history),
-             *_unreached(history, records, impaired.cost), *_unconnected(history, records, impaired.cost),
+             *_unreached(history, records, impaired.impact), *_unconnected(history, records, impaired.impact),
              *_unfenced(history),
              *(Matter(f"the return of {stay.service} to {stay.preferred}", stay.due_ns) for stay in staying(history)),
              *(Matter(f"the announcement of {ip} by {node}", due_ns) for ip, node, due_ns in awaited(history))]
@@ -71,7 +71,7 @@ def open_matters(history: History, now_ns: int) -> list[Matter]:
 
 def unshown_matters(history: History, now_ns: int) -> list[Matter]:
     """What the faults so far may yet cause at ``now_ns``, and has not shown: before that the cluster is as it was."""
-    found = [*_unshown(history, _made(history)), *_fencings(history, impairments(history)[-1][1]), *_stopped(history)]
+    found = [*_unshown(history, _made(history)), *_fencings(history, impairment_timeline(history)[-1][1]), *_stopped(history)]
     return [matter for matter in found if matter.due_ns > now_ns]
 
 
@@ -93,8 +93,8 @@ def detection_s(topology: Topology) -> float:
 def _timed(history: History, records: Iterable[FaultRecord]) -> Iterable[Matter]:
     """Faults that end by themselves, and have not."""
     for record in records:
-        end_ns = ends_ns(record)
-        if end_ns is not None and record.healed_ns is None and not was_off(history, record):
+        end_ns = scheduled_end_ns(record)
+        if end_ns is not None and record.healed_ns is None and not targets_were_powered_off(history, record):
             yield Matter(f"{record.title}, which lasts {float(record.begin.data['lasts_s']):g} s", end_ns)
 
 
@@ -103,7 +103,7 @@ def _unshown(history: History, records: Iterable[FaultRecord]) -> Iterable[Matte
     topology = history.topology
     scale = slowdown(history)
     for record in records:
-        since_ns, cost = record.injected_ns or 0, record.cost
+        since_ns, cost = record.injected_ns or 0, record.impact
         fenced = {node for node in topology.cluster_nodes if _was_fenced(history, node, since_ns)}
         gone = _gone(topology, cost, fenced)
         moves = cost.left | cost.unfit | {node for _, node in cost.unfit_for}
@@ -121,7 +121,7 @@ def _gone(topology: Topology, cost: Impact, fenced: Collection[str]) -> frozense
     With them a split is decided: of two that don't hear each other, there is nothing to be done with the one that is
     left.
     """
-    apart = cut_off(topology, cost | Impact(lost=frozenset(fenced)))
+    apart = partition_victims(topology, cost | Impact(lost=frozenset(fenced)))
     return frozenset(topology.service_nodes) & (cost.lost | cost.victims | apart) - frozenset(fenced)
 
 
@@ -137,19 +137,19 @@ def _fenced_by(topology: Topology, node: str, scale: float) -> int:
 
 
 def _was_fenced(history: History, node: str, since_ns: int) -> bool:
-    return any(event.node == node and event.t_ns >= since_ns for event in history.fenced())
+    return any(event.node == node and event.t_ns >= since_ns for event in history.fencing_events())
 
 
 def _fencings(history: History, impaired: Impairment) -> Iterable[Matter]:
     """Fencing devices that were told to cut a node's power, which is on still."""
     timeout_ns = round(history.topology.fencing.timeout * slowdown(history) * SECOND)
     last: dict[str, Event] = {}
-    for event in history.kinds("bmc.request", "bmc.done", "power.off"):
+    for event in history.events_of("bmc.request", "bmc.done", "power.off"):
         if event.kind == "bmc.request" and event.data.get("action") in CUTTING:
             last[str(event.node)] = event
         elif event.kind == "power.off" or (event.data.get("action") in CUTTING and event.data.get("ok")):
             last.pop(str(event.node), None)
-    out = unfenceable(history.topology, impaired.cost)
+    out = unfenceable_nodes(history.topology, impaired.impact)
     for node, event in last.items():
         # one that doesn't work answers nobody: its node is not waited for
         if node not in out and history.power_at(node, history.log_end_ns) != OFF:
@@ -168,9 +168,9 @@ def _returning(history: History, records: Iterable[FaultRecord]) -> Iterable[Mat
     topology, scale = history.topology, slowdown(history)
     if not topology.stack.on_corosync or topology.stack.quorum.wait_for_all or topology.fencing.action != "reboot":
         return
-    cost = reduce(or_, (record.cost for record in records if record.healed_ns is None), Impact())
-    apart = cut_off(topology, cost)
-    cuts = [event for event in history.fenced() if event.node in apart]
+    cost = reduce(or_, (record.impact for record in records if record.healed_ns is None), Impact())
+    apart = partition_victims(topology, cost)
+    cuts = [event for event in history.fencing_events() if event.node in apart]
     if len(cuts) != 1 or not has_quorum(topology, cost, frozenset({str(cuts[0].node)})):
         return
     began = next((event.t_ns for event in history.by_kind.get("agent.start", ())
@@ -193,7 +193,7 @@ def _listening(history: History) -> Iterable[Matter]:
 
 def _unreached(history: History, records: Iterable[FaultRecord], cost: Impact) -> Iterable[Matter]:
     """Remote nodes whose connection has to move, to a member that does not reach them."""
-    since_ns = max((record.injected_ns or 0 for record in records if record.over_ns is None), default=0)
+    since_ns = max((record.injected_ns or 0 for record in records if record.ended_ns is None), default=0)
     for remote in sorted({remote for _, remote in cost.unreached}):
         out = cost.lost | cost.left | cost.unfit | {member for member, other in cost.unreached if other == remote}
         if out.issuperset(history.topology.cluster_nodes) and not _was_fenced(history, remote, since_ns):
@@ -225,21 +225,21 @@ def _is_connected(state: Event, remote: str) -> bool:
 
 def _unanswered(history: History, records: Iterable[FaultRecord], impaired: Impairment) -> Iterable[Matter]:
     """Services whose node was lost to a fault in force, and which nobody who may serve has answered since."""
-    out = impaired.cost.lost | impaired.cost.left | impaired.cost.unfit
+    out = impaired.impact.lost | impaired.impact.left | impaired.impact.unfit
     excused = expected_outages(history)
     for name, service in history.topology.services.items():
-        if not serves_clients(service) or name in excused or obstacle(history.topology, name, impaired.cost):
+        if not serves_clients(service) or name in excused or exemption_reason(history.topology, name, impaired.impact):
             continue
         requests: list[Request] | None = None
         for record in records:
             if record.healed_ns is not None or record.injected_ns is None:
                 continue
-            requests = served(history, name) if requests is None else requests
+            requests = availability_requests(history, name) if requests is None else requests
             owner = _owner(history, name, requests, record.injected_ns)
-            if owner not in record.cost.lost | record.cost.left:
+            if owner not in record.impact.lost | record.impact.left:
                 continue
             if not _is_answered(history, name, requests, record.injected_ns, out):
-                seconds = service.failover_budget + impaired.cost.slower_s
+                seconds = service.failover_budget + impaired.impact.slower_s
                 yield Matter(f"an answer of {name}, which {owner} had", record.injected_ns + round(seconds * SECOND),
                              name)
 
@@ -247,14 +247,14 @@ def _unanswered(history: History, records: Iterable[FaultRecord], impaired: Impa
 def _stopped(history: History) -> Iterable[Matter]:
     """Machines that have stopped so lately that a client of theirs may wait for its answer still."""
     excused = expected_outages(history)
-    for event in history.kinds("power.off", "power.paused"):
+    for event in history.events_of("power.off", "power.paused"):
         due_ns = event.t_ns + SHOWN_NS
         if due_ns <= history.log_end_ns:
             continue
         for name, service in history.topology.services.items():
             if not serves_clients(service) or name in excused:
                 continue
-            requests, out = served(history, name), frozenset({event.node})
+            requests, out = availability_requests(history, name), frozenset({event.node})
             if (_owner(history, name, requests, event.t_ns) == event.node
                     and not _is_answered(history, name, requests, event.t_ns, out)):
                 yield Matter(f"the end of {event.node}, which may not have shown yet", due_ns, name)
@@ -282,8 +282,8 @@ def _is_answered(history: History, name: str, requests: list[Request], since_ns:
 
 def _away(history: History) -> Iterable[Matter]:
     """Outages that have not ended, until their budget is used up."""
-    when = impairments(history)
-    for outage in owed(history, (*outages(history), *unwritten(history), *apart(history))):
+    when = impairment_timeline(history)
+    for outage in owed(history, (*outages(history), *write_outages(history), *apart(history))):
         if outage.end_ns is None:
             due = due_ns(history, outage, when)
             if due is not None:

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.history import History
-from fenceline.judge.host import starved
+from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.host_load import longest_starvation_s
 from fenceline.model.damage import patience_s
 
 #: So long (ns) after a member was silent it may be fenced, or lose its services, for it: the membership is formed, then
@@ -25,7 +25,7 @@ def not_run(history: History, at_ns: int) -> str:
     wait_s = patience_s(history.topology)
     for node in history.topology.cluster_nodes:
         for begin_ns, end_ns in _silences(history, node, at_ns):
-            took = starved(history.kinds("host.waited"), begin_ns, end_ns).get(node, 0.0)
+            took = longest_starvation_s(history.events_of("host.waited"), begin_ns, end_ns).get(node, 0.0)
             if took > wait_s and end_ns - begin_ns >= wait_s * SECOND:
                 return (f"; but the host had just kept {node} from running for {took:.1f} s at a time, and whoever "
                         f"is silent for {wait_s:g} s is lost")

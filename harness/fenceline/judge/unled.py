@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import ON, QUORUM, Edge, Ended, History, Interval
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import ON, QUORUM, Edge, Ended, History, Interval
 from fenceline.judge.remotes import holder
 
 
@@ -27,7 +27,7 @@ def unled(history: History, lacking: Iterable[Interval]) -> list[Interval]:
                     or (remote, begin_ns) in told):
                 continue
             told.add((remote, begin_ns))
-            end_ns = min((ns for ns in (_end_ns(history, without), history.quorate_ns(begin_ns)) if ns is not None),
+            end_ns = min((ns for ns in (_end_ns(history, without), history.first_quorate_ns(begin_ns)) if ns is not None),
                          default=None)
             if end_ns is None or end_ns > begin_ns:
                 end = None if end_ns is None else Edge(end_ns, end_ns)
@@ -46,13 +46,13 @@ def _all_since(history: History, lost: Iterable[Interval], without: Interval) ->
 
 
 def _is_reached(history: History, remote: str, ns: int) -> bool:
-    return not any(record.is_in_force(ns) and (
-        remote in record.cost.lost | record.cost.left | record.cost.unfit
-        or any(remote == other for _, other in record.cost.unreached)) for record in fault_records(history))
+    return not any(record.is_active(ns) and (
+        remote in record.impact.lost | record.impact.left | record.impact.unfit
+        or any(remote == other for _, other in record.impact.unreached)) for record in fault_records(history))
 
 
 def _end_ns(history: History, without: Interval) -> int | None:
     """When (ns) its node had quorum again, or did not execute any more."""
-    stops = [one.end.latest_ns for one in history.executing(without.node)
+    stops = [one.end.latest_ns for one in history.running_intervals(without.node)
              if one.end is not None and one.end.latest_ns > without.start.latest_ns]
     return min([*stops, *([without.end.latest_ns] if without.end is not None else [])], default=None)

@@ -11,10 +11,10 @@ from collections import defaultdict
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exclusive import CUTTING
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import OFF, Edge, Ended, History, Interval
-from fenceline.judge.impairment import Impairment, impairments
-from fenceline.judge.promise import promise
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import OFF, Edge, Ended, History, Interval
+from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
+from fenceline.judge.registry import invariant
 from fenceline.judge.replicas import judge_primaries
 from fenceline.judge.reservations import is_refused
 from fenceline.model.event import Event
@@ -31,8 +31,8 @@ UNMOUNTING_NS = 5 * SECOND
 UNHEARD_NS = SECOND
 
 
-@promise("single writer", order=20, safety=True, says="the shared disk never had two writers",
-         breaks="at the storage, two nodes wrote to one LUN or NFS export in turn without a hand-over, or a "
+@invariant("single writer", order=20, safety=True, step_text="the shared disk never had two writers",
+         violated_when="at the storage, two nodes wrote to one LUN or NFS export in turn without a hand-over, or a "
                 "fenced node went on writing; a DRBD resource without `dual_primary` had two primaries at once")
 def single_writer(history: History) -> CheckResult:
     """No two nodes write to a disk by turns unless it was handed over; none writes once it was fenced, or without
@@ -45,7 +45,7 @@ def single_writer(history: History) -> CheckResult:
     """
     tally = Tally("single writer")
     writes: dict[str, list[Event]] = defaultdict(list)
-    for event in history.kinds("write"):
+    for event in history.events_of("write"):
         if event.node is not None and not is_refused(history, event):
             writes[str(event.data.get("lun"))].append(event)
     for lun, events in writes.items():
@@ -56,14 +56,14 @@ def single_writer(history: History) -> CheckResult:
             _judge_mounted(history, tally, lun, events, mounts)
     primaries = judge_primaries(history, tally)
     if not writes:
-        return tally.finding(f"one primary at a time ({primaries})" if primaries else
+        return tally.result(f"one primary at a time ({primaries})" if primaries else
                              "not judged: no write was seen on the storage network")
     said = "; ".join([*(f"{lun}: {', '.join(sorted({event.node for event in events}))}"
                         for lun, events in writes.items()), *([primaries] if primaries else [])])
     count = sum(int(event.data.get("count", 1)) for events in writes.values() for event in events)
     shared = [lun for lun in writes if _is_shared(history, lun)]
     how = "by one node at a time" if len(shared) < len(writes) else "none of them by a node that was off or fenced"
-    return tally.finding(f"{count} writes, {how} ({said})")
+    return tally.result(f"{count} writes, {how} ({said})")
 
 
 def _is_shared(history: History, lun: str) -> bool:
@@ -181,7 +181,7 @@ def _judge_mounted(history: History, tally: Tally, lun: str, events: list[Event]
         if holder is not None and not any(_may_hold(interval, event) for interval in mounts.get(event.node, ())):
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, while "
                       f"{holder} had it mounted, and {event.node} had not", event)
-    when = impairments(history)
+    when = impairment_timeline(history)
     bare = [event for event in events
             if not any(_is_near(interval, event, when) and not _is_gone(interval, event)
                        for interval in mounts.get(event.node, ()))]
@@ -221,6 +221,6 @@ def _is_near(interval: Interval, event: Event, when: list[tuple[int, Impairment]
     force."""
     end: Edge | None = interval.end
     now = when[max(0, bisect_right(when, event.t_ns, key=lambda item: item[0]) - 1)][1]
-    slower_ns = round(now.cost.slower_s * SECOND)
+    slower_ns = round(now.impact.slower_s * SECOND)
     return (interval.start.earliest_ns - MOUNTING_NS - slower_ns <= event.t_ns
             and (end is None or event.t_ns - event.late_ns <= end.latest_ns + UNMOUNTING_NS + slower_ns))

@@ -8,7 +8,7 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.fencing.bmc import bmcs
-from fenceline.judge import build_history, certain, outages
+from fenceline.judge import build_history, certain_outages; from fenceline.judge.timeline import outages
 from fenceline.lab.control import Standing
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import free_addresses, management_address
@@ -25,7 +25,7 @@ def cluster_status(cluster: Any, log: EventLog, entry: Standing) -> dict[str, An
         state = _best_view(cluster)
     except FencelineError as error:
         problem = error.message
-    found = certain(outages(build_history(log.events(), cluster.topology)))
+    found = certain_outages(outages(build_history(log.events(), cluster.topology)))
     return {
         **asdict(entry),
         "quorate": state.quorate if state else None,

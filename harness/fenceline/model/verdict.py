@@ -1,4 +1,4 @@
-"""What a run says in the end."""
+"""The result of a run: its verdict, check results and outages."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-#: How the reason of a finding begins where a scenario expected the promise to break, and it did.
-BROKEN_AS_EXPECTED = "broken as expected"
+#: The prefix of a check result's reason when the scenario expected a violation and it occurred.
+VIOLATED_AS_EXPECTED = "violated as expected"
 
 
 class Verdict(StrEnum):
-    """Only PASS is a pass."""
+    """The outcome of a run or of a single check. Only PASS counts as success."""
 
     PASS = "PASS"
-    FAIL = "FAIL"        # a promise was broken
+    FAIL = "FAIL"  # an invariant was violated
     UNKNOWN = "UNKNOWN"  # the evidence does not decide
     INVALID = "INVALID"  # the precondition did not hold, or the fault never took effect
     BROKEN = "BROKEN"    # the harness or its host failed
@@ -22,10 +22,14 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """One check and what it came to.
+    """The result of one check.
 
-    ``check`` is its name ("single mount"), ``reason`` one sentence with node names and times relative to
-    the start of the log in seconds, ``at_ns`` the moment that decided it, ``evidence`` the events behind it.
+    Attributes:
+        check: The name of the check, such as "single mount".
+        verdict: The outcome of the check.
+        reason: One sentence with node names, and with times in seconds since the start of the log.
+        at_ns: The moment that decided the verdict.
+        evidence: The events that support the verdict.
     """
 
     check: str
@@ -37,7 +41,7 @@ class CheckResult:
 
 @dataclass(frozen=True, slots=True)
 class Phase:
-    """A part of an outage; ``seconds`` with its error bound ``plus_minus`` (s)."""
+    """One phase of an outage. ``plus_minus`` is the error bound of ``seconds``, in seconds."""
 
     name: str
     seconds: float
@@ -46,10 +50,10 @@ class Phase:
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """What a client of ``service`` lost: last good reply before to first good reply after.
+    """The downtime that a client of ``service`` saw, from the last good reply to the next good reply.
 
-    ``end_ns`` is None where the log ends before a good reply. ``phases`` add up to ``seconds``. ``healing``: it began
-    while the faults were healed after the last step, and is no failover time of the scenario's.
+    ``end_ns`` is None if the log ends before a good reply. ``phases`` add up to ``seconds``. ``healing`` is true if the
+    outage began while the faults were being healed after the last step. Such an outage is not a failover time.
     """
 
     service: str
@@ -65,40 +69,40 @@ class Outage:
 
 @dataclass(frozen=True, slots=True)
 class Judgement:
-    """The whole answer: one verdict, every finding behind it, every outage."""
+    """The judge's complete answer: the verdict, every check result and every outage."""
 
     verdict: Verdict
-    findings: tuple[CheckResult, ...] = ()
+    results: tuple[CheckResult, ...] = ()
     outages: tuple[Outage, ...] = ()
     figures: dict[str, Any] = field(default_factory=dict)
 
     @property
     def failovers(self) -> tuple[Outage, ...]:
-        """The outages that count as the scenario's: not those of the healing after its last step."""
+        """The outages that the scenario caused, without those that began during the final healing."""
         return tuple(outage for outage in self.outages if not outage.healing)
 
     @property
     def is_clean(self) -> bool:
-        """Whether the run passed, and no promise was broken that was expected to."""
-        return self.verdict is Verdict.PASS and self._broke_nothing
+        """Whether the run passed without any violation, not even an expected one."""
+        return self.verdict is Verdict.PASS and self._has_no_violation
 
     @property
     def proved_nothing(self) -> bool:
-        """Whether every promise was kept in a run that is INVALID, as a fault had no effect."""
-        return self.verdict is Verdict.INVALID and bool(self.findings) and self._broke_nothing
+        """Whether all invariants hold, but the run is INVALID because a fault had no effect."""
+        return self.verdict is Verdict.INVALID and bool(self.results) and self._has_no_violation
 
     @property
-    def _broke_nothing(self) -> bool:
-        return all(finding.verdict in (Verdict.PASS, Verdict.INVALID)
-                   and not finding.reason.startswith(BROKEN_AS_EXPECTED) for finding in self.findings)
+    def _has_no_violation(self) -> bool:
+        return all(result.verdict in (Verdict.PASS, Verdict.INVALID)
+                   and not result.reason.startswith(VIOLATED_AS_EXPECTED) for result in self.results)
 
     @property
     def reason(self) -> str:
-        """The finding that decided the verdict; for a pass, that every promise was kept, or which were to break."""
-        for finding in self.findings:
-            if finding.verdict is self.verdict and finding.verdict is not Verdict.PASS:
-                return f"{finding.check}: {finding.reason}"
-        broken = [finding.check for finding in self.findings if finding.reason.startswith(BROKEN_AS_EXPECTED)]
-        if broken:
-            return f"broken, as the scenario expected: {', '.join(broken)}; every other promise was kept"
-        return "every promise was kept"
+        """The check result that decided the verdict. For a pass: the expected violations, if there were any."""
+        for result in self.results:
+            if result.verdict is self.verdict and result.verdict is not Verdict.PASS:
+                return f"{result.check}: {result.reason}"
+        violated = [result.check for result in self.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
+        if violated:
+            return f"violated as the scenario expected: {', '.join(violated)}; all other invariants hold"
+        return "all invariants hold"

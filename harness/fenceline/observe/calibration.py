@@ -22,8 +22,8 @@ from typing import Any
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
 from fenceline.core.wait import poll_until
-from fenceline.judge.history import build_history
-from fenceline.judge.outages import outages
+from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.outages import outages
 from fenceline.machines.process import signal_child
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology

@@ -20,7 +20,7 @@ from fenceline.model.event import Event
 from fenceline.observe.log import EventLog, Predicate
 
 #: For so long (ns) before and after anything that happens all is kept. The judge looks at the 3 s before an outage
-#: (``fenceline.judge.outages``), which shows 1 s after it began, when the first question is given up.
+#: (``fenceline.judge.timeline.outages``), which shows 1 s after it began, when the first question is given up.
 AROUND_NS = 6 * SECOND
 #: Of what is repeated in a quiet stretch one is kept in each time of this length (ns); of failures none.
 APART_NS = 60 * SECOND

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import BROKEN_AS_EXPECTED, CheckResult, Judgement, Verdict
+from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
 
 LONG_LOG_S = 30.0  # a log that is longer is cut to its interesting part
 WRITES_APART_S = 0.5  # writes that are no further apart are drawn as one bar
@@ -70,7 +70,7 @@ def in_order(events: Iterable[Event]) -> list[Event]:
 
 def is_flagged(finding: CheckResult) -> bool:
     """Whether ``finding`` is of a promise that was not kept, also where that was expected."""
-    return finding.verdict is not Verdict.PASS or finding.reason.startswith(BROKEN_AS_EXPECTED)
+    return finding.verdict is not Verdict.PASS or finding.reason.startswith(VIOLATED_AS_EXPECTED)
 
 
 def window_of(events: Sequence[Event], judgement: Judgement) -> Window:
@@ -82,7 +82,7 @@ def window_of(events: Sequence[Event], judgement: Judgement) -> Window:
     moments = [event.t_ns for event in events if event.kind.startswith("fault.")]
     for outage in judgement.outages:
         moments += [outage.start_ns, end if outage.end_ns is None else outage.end_ns]
-    moments += [finding.at_ns for finding in judgement.findings if finding.at_ns is not None and is_flagged(finding)]
+    moments += [finding.at_ns for finding in judgement.results if finding.at_ns is not None and is_flagged(finding)]
     if not moments or end - zero <= LONG_LOG_S * SECOND:
         return Window(zero, zero, end, end)
     margin = int(MARGIN_S * SECOND)

@@ -11,14 +11,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fenceline.judge import judge, load_run
-from fenceline.judge.promise import promises
+from fenceline.judge.registry import all_invariants
 from fenceline.model.load import TopologyError
 from fenceline.model.run_folder import read_run_facts, reporting_bad_events
 from fenceline.model.verdict import Verdict
 
 TAG = "known_bad"
 #: What tells of a defect; the rest tells of the run itself.
-CHECKS = tuple(one.name for one in promises())
+CHECKS = tuple(one.name for one in all_invariants())
 
 
 @dataclass
@@ -58,7 +58,7 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
             continue
         key = (info.get("scenario", folder.name), topology.name)
         row = rows.setdefault(key, Row(*key, TAG in info.get("tags", ()) or expects))
-        red = [finding.check for finding in judgement.findings
+        red = [finding.check for finding in judgement.results
                if finding.verdict is Verdict.FAIL and finding.check in CHECKS]
         row.runs += 1
         row.caught += bool(red)

@@ -120,9 +120,9 @@ def _longest_routed(judgement: Judgement, most: int) -> list[str]:
 def findings_table_text(judgement: Judgement) -> str:
     """The verdict first, then each check with what it came to and why, reasons wrapped to the terminal's width."""
     lines = [_plain(f"{judgement.verdict}: {judgement.reason}")]
-    checks = [_plain(finding.check) for finding in judgement.findings]
+    checks = [_plain(finding.check) for finding in judgement.results]
     width = max([0, *map(len, checks)])
-    for check, finding in zip(checks, judgement.findings, strict=True):
+    for check, finding in zip(checks, judgement.results, strict=True):
         head = f"  {finding.verdict:<8} {check:<{width}}  "
         reason = textwrap.wrap(_plain(finding.reason), max(30, TEXT_WIDTH - len(head))) or [""]
         lines += [(head + reason[0]).rstrip(), *(" " * len(head) + line for line in reason[1:])]

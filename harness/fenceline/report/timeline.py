@@ -115,7 +115,7 @@ def _header(frame: Frame, events: list[Event], topology: Topology | None, judgem
 
 def _findings(frame: Frame, judgement: Judgement) -> None:
     """A flag where a check was decided that is not a pass, or where a promise broke as expected."""
-    bad = [finding for finding in judgement.findings if lanes.is_flagged(finding)
+    bad = [finding for finding in judgement.results if lanes.is_flagged(finding)
            and finding.at_ns is not None and frame.shows(finding.at_ns)]
     if not bad:
         return

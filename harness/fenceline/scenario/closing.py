@@ -17,21 +17,21 @@ from fenceline.cluster.waits import forgets_failures
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.faults.software import configurations
-from fenceline.judge.history import History, build_history
+from fenceline.judge.timeline.history import History, build_history
 from fenceline.judge.liveness import slowdown
-from fenceline.judge.outages import outages
-from fenceline.judge.promise import promises
-from fenceline.judge.requests import SLOW_NS
+from fenceline.judge.timeline.outages import outages
+from fenceline.judge.registry import all_invariants
+from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.reservations import shut_out
 from fenceline.judge.settling import Matter, open_matters, tells, unshown_matters
-from fenceline.judge.told import FAILED_ACTION
+from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event
 from fenceline.model.fencing import SCSI
 from fenceline.model.storage import kinds_in
 from fenceline.model.topology import Topology
-from fenceline.model.verdict import BROKEN_AS_EXPECTED, Judgement, Verdict
+from fenceline.model.verdict import VIOLATED_AS_EXPECTED, Judgement, Verdict
 from fenceline.observe.log import EventLog
 from fenceline.stacks.offers import offers
 
@@ -141,7 +141,7 @@ def undecided_without(events: list[Event], topology: Topology) -> str | None:
 
     A promise that was broken, expected or not, decides the run, and may have left what only an administrator mends.
     """
-    later = {one.name for one in promises() if one.healed}
+    later = {one.name for one in all_invariants() if one.needs_healing}
     so_far = [event for event in events if event.kind != "expect" or event.data.get("break") not in later]
     end_ns = max((event.t_ns for event in so_far), default=0)
     found = judge([*so_far, Event(end_ns, "scenario", None, "scenario.end")], topology)
@@ -154,7 +154,7 @@ def undecided_without(events: list[Event], topology: Topology) -> str | None:
 
 
 def _expected_breaks(found: Judgement) -> list[str]:
-    return [finding.check for finding in found.findings if finding.reason.startswith(BROKEN_AS_EXPECTED)]
+    return [finding.check for finding in found.results if finding.reason.startswith(VIOLATED_AS_EXPECTED)]
 
 
 def become_whole(cluster: Any) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from fenceline.core.errors import ClusterError, FencelineError, Timeout, Undecided
-from fenceline.judge.host import LITTLE, host_took
+from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.model.event import Event, good_reply
 from fenceline.model.verdict import CheckResult, Verdict
 from fenceline.observe.log import EventLog
@@ -194,11 +194,11 @@ class Demands:
     def _verdict(self, message: str, within: float, end_ns: int) -> FencelineError | AssertionError:
         """What to raise where ``message`` says that something took until ``end_ns``, which is longer than ``within``
         seconds: the cluster's failure, unless the host took so much of it as decides."""
-        took, host = (end_ns - self.begin_ns) / 1e9, host_took(self._log.events(), self.begin_ns, end_ns)
+        took, host = (end_ns - self.begin_ns) / 1e9, host_delay_s(self._log.events(), self.begin_ns, end_ns)
         if took - host <= within:
             return Undecided(f"{message}; but for {host:.1f} s of {took:.1f} s machines that had something to do "
                              "waited for a CPU of the host")
-        return NotInTime(f"{message} (the host took {host:.1f} s of {took:.1f} s)" if host >= LITTLE else message)
+        return NotInTime(f"{message} (the host took {host:.1f} s of {took:.1f} s)" if host >= NEGLIGIBLE_S else message)
 
     def _late(self, message: str, within: float, is_so: Callable[[float], bool]) -> FencelineError | AssertionError:
         """As ``_verdict``, where it has not happened yet. While the host may be all that kept it from that, it is

@@ -7,8 +7,8 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError
 from fenceline.faults import FAULTS, ActiveFault, lasts, make_fault
-from fenceline.judge.history import build_history
-from fenceline.judge.impairment import impairments
+from fenceline.judge.timeline.history import build_history
+from fenceline.judge.timeline.impairment import impairment_timeline
 
 #: Who is lost is found out anew after so long (ns).
 _LOST_FOR_NS = 300_000_000
@@ -86,7 +86,7 @@ class ScenarioFaults:
         can be told apart."""
         log, topology = self._scene.run.log, self._scene.cluster.topology
         if log.clock.now_ns() - self._lost_ns > _LOST_FOR_NS:  # asked for every answer of a client
-            lost = impairments(build_history(log.events(), topology))[-1][1].cost.lost
+            lost = impairment_timeline(build_history(log.events(), topology))[-1][1].impact.lost
             self._lost = lost if set(topology.cluster_nodes) - lost else frozenset()
             self._lost_ns = log.clock.now_ns()
         return node in self._lost

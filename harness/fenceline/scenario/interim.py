@@ -7,8 +7,8 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.judge.expectations import check
-from fenceline.judge.history import build_history
-from fenceline.judge.promise import PROMISES
+from fenceline.judge.timeline.history import build_history
+from fenceline.judge.registry import INVARIANTS
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 from fenceline.scenario.demands import NotInTime
@@ -29,7 +29,7 @@ class InterimJudge:
     def asked_finding(self, promise: str) -> CheckResult:
         """As ``finding``, for who waits for ``promise`` to break: where that shows only to who asks the cluster for its
         state, it is asked before."""
-        if promise in PROMISES and PROMISES[promise].asked:
+        if promise in INVARIANTS and INVARIANTS[promise].needs_status:
             with contextlib.suppress(FencelineError):
                 self._scene.cluster.state()
         return self.finding(promise)

@@ -13,7 +13,7 @@ from random import Random
 
 from fenceline.core.clock import SECOND
 from fenceline.judge import build_history, check, judge, load_run
-from fenceline.judge.findings import Tally
+from fenceline.judge.check_results import Tally
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
@@ -63,7 +63,7 @@ def draw(scene: Scene, plant: Plant, random: Random) -> Scene:
     """A time for ``plant``: before the first fault, while one is in force, after it, or at the end; short or long."""
     history = scene.history
     ready_ns = history.ready_ns() or history.start_ns
-    marks = sorted({ready_ns, history.end_ns, *(event.t_ns for event in history.kinds(
+    marks = sorted({ready_ns, history.end_ns, *(event.t_ns for event in history.events_of(
         "fault.begin", "fault.healed", "healing", "whole", "power.off", "power.on") if event.t_ns > ready_ns)})
     phase = random.randrange(len(marks) - 1) if len(marks) > 1 else 0
     begin_ns = random.randint(marks[phase], marks[min(phase + 1, len(marks) - 1)])
@@ -82,7 +82,7 @@ def tried(scene: Scene, plant: Plant, random: Random, draws: int) -> Iterator[An
             events = plant.make(then) if is_long else None
             if events:
                 history = build_history(events, scene.topology)
-                verdict = max((check(name, history).verdict for name in plant.promises), key=Tally.ORDER.index)
+                verdict = max((check(name, history).verdict for name in plant.promises), key=Tally.SEVERITY.index)
                 whole = judge(events, scene.topology).verdict if verdict is Verdict.PASS else verdict
                 yield Answer(plant, then, events, verdict, whole)
                 break

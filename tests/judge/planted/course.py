@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import Key
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import Key
 from fenceline.model.event import Event
 from tests.judge.planted.scenes import Made, Scene, add, keys_of, pick, plant
 
@@ -32,8 +32,8 @@ def _read_since(scene: Scene, edit: Callable[[list], list]) -> Made:
 
 def _acknowledged(scene: Scene) -> list[int]:
     """The records that were acknowledged in the scene's time, and read later."""
-    read_ns = max((event.data["sent_ns"] for event in scene.history.kinds("ledger.read")), default=0)
-    return [event.data["id"] for event in scene.history.kinds("append") if event.data["ok"] and scene.within(event)
+    read_ns = max((event.data["sent_ns"] for event in scene.history.events_of("ledger.read")), default=0)
+    return [event.data["id"] for event in scene.history.events_of("append") if event.data["ok"] and scene.within(event)
             and event.t_ns < read_ns]
 
 
@@ -66,7 +66,7 @@ def records_change_places(scene: Scene) -> Made:
 
 @plant("no lost acknowledgement", least_s=0.1, most_s=1.0)
 def nobody_reads_what_was_acknowledged(scene: Scene) -> Made:
-    if not any(event.data["ok"] for event in scene.history.kinds("append")):
+    if not any(event.data["ok"] for event in scene.history.events_of("append")):
         return None
     return scene.but(lambda event: event.kind == "ledger.read")
 
@@ -74,7 +74,7 @@ def nobody_reads_what_was_acknowledged(scene: Scene) -> Made:
 @plant("same on every node", least_s=0.1, most_s=1.0)
 def a_node_reads_something_else(scene: Scene) -> Made:
     shared = {name for name, service in scene.topology.services.items() if service.active == "all"}
-    reads = [event for event in scene.history.kinds("ledger.read") if event.data.get("service") in shared]
+    reads = [event for event in scene.history.events_of("ledger.read") if event.data.get("service") in shared]
     if len(reads) < 2 or not reads[0].data["records"]:
         return None
     last = reads[-1]
@@ -88,7 +88,7 @@ def it_writes_on_without_the_other(scene: Scene) -> Made:
     for name, service in scene.topology.services.items():
         if not any(part.mountpoint in scene.topology.cluster_mountpoints for part in service.filesystems):
             continue
-        acks = [event for event in scene.history.kinds("append") if event.data["ok"] and scene.within(event)
+        acks = [event for event in scene.history.events_of("append") if event.data["ok"] and scene.within(event)
                 and event.data["service"] == name and event.data["sent_ns"] > scene.begin_ns + 1.5 * SECOND]
         survivor = pick(scene, {event.data["from"] for event in acks})
         others = [one for one in scene.topology.cluster_nodes if one != survivor and scene.up(one)]
@@ -210,17 +210,17 @@ def it_waits_for_the_lost_node(scene: Scene) -> Made:
     history = scene.history
     if scene.topology.fencing.method == "sbd":
         return None  # who is back before its pill is taken for swallowed may keep what it had
-    for cut in history.kinds("power.off"):
+    for cut in history.events_of("power.off"):
         for name, service in scene.topology.services.items():
             keys = keys_of(service)
             old = [one for key in keys for one in history.facts[key] if one.node == cut.node and one.end
                    and one.end.event is cut and cut.t_ns - one.start.latest_ns > 2 * SECOND]
             new = [one for key in keys for one in history.facts[key] if one.node != cut.node
                    and one.start.latest_ns > cut.t_ns]
-            back = next((event for event in history.kinds("quorum") if event.node == cut.node
+            back = next((event for event in history.events_of("quorum") if event.node == cut.node
                          and event.t_ns > cut.t_ns + SECOND and event.data["quorate"]), None)
             then = scene.at(cut.t_ns + 1, cut.t_ns + 1, scene.random)
-            if any((name, one.node) in record.cost.unfit_for for one in new for record in fault_records(history)):
+            if any((name, one.node) in record.impact.unfit_for for one in new for record in fault_records(history)):
                 continue  # the other one could not
             if (service.active == "all" or not keys or len(old) < len(keys) or not new or back is None
                     or scene.topology.stack.runs_everywhere or then.expects(name)):
@@ -236,7 +236,7 @@ def it_waits_for_the_lost_node(scene: Scene) -> Made:
 @plant("new owner announces itself", least_s=0.1, most_s=1.0)
 def nobody_is_told_of_the_new_owner(scene: Scene) -> Made:
     ready_ns = scene.history.ready_ns() or 0
-    for key, held in scene.history.held("address"):
+    for key, held in scene.history.intervals_by_key("address"):
         for old, new in zip(held, held[1:], strict=False):
             until_ns = scene.history.log_end_ns if new.end is None else new.end.earliest_ns
             if old.node != new.node and new.start.latest_ns > ready_ns and until_ns - new.start.latest_ns > 4 * SECOND:
@@ -272,7 +272,7 @@ def no_answer_for_longer_than_the_budget(scene: Scene) -> Made:
 def no_record_for_longer_than_the_budget(scene: Scene) -> Made:
     """It answers, and acknowledges nothing that it is sent."""
     def may_be(name: str) -> bool:
-        sent = [event.t_ns for event in scene.history.kinds("append")
+        sent = [event.t_ns for event in scene.history.events_of("append")
                 if scene.within(event) and event.data["service"] == name]
         budget_s = scene.topology.services[name].failover_budget
         return bool(sent) and sent[-1] - sent[0] > (budget_s + 5) * SECOND and scene.served(name)
@@ -321,7 +321,7 @@ def a_node_is_not_heard(scene: Scene) -> Made:
 @plant("cluster answers", least_s=35.0, most_s=70.0)
 def nobody_tells_the_state(scene: Scene) -> Made:
     budget_s = max(service.failover_budget for service in scene.topology.services.values()) + sum(
-        record.cost.slower_s for record in fault_records(scene.history))
+        record.impact.slower_s for record in fault_records(scene.history))
     if scene.until_ns - scene.begin_ns < (budget_s + 6) * SECOND or not scene.free():
         return None
     told = scene.but(lambda event: event.kind == "state" and scene.within(event))

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import PAUSED, Key
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import PAUSED, Key
 from fenceline.model.event import Event, is_fencing
 from tests.judge.planted.scenes import Made, Scene, add, keys_of, pick, plant
 
@@ -26,7 +26,7 @@ def second_mount(scene: Scene) -> Made:
 
 def _taken_early(scene: Scene, kind: str) -> Made:
     """The one who takes over does not wait for the fencing."""
-    for cut in scene.history.kinds("power.off"):
+    for cut in scene.history.events_of("power.off"):
         for service in scene.topology.services.values():
             for key in keys_of(service) if service.active == "one" else ():
                 held = scene.history.facts.get(key, ())
@@ -53,7 +53,7 @@ def taken_before_the_fencing(scene: Scene) -> Made:
 
 @plant("single mount")
 def released_after_the_takeover(scene: Scene) -> Made:
-    for key, held in scene.history.held("mount"):
+    for key, held in scene.history.intervals_by_key("mount"):
         for old, new in zip(held, held[1:], strict=False):
             if (old.node != new.node and old.end and old.end.event and old.end.event.kind == "mount"
                     and key[1] not in scene.topology.cluster_mountpoints):
@@ -70,16 +70,16 @@ def second_writer(scene: Scene) -> Made:
     if found is None or found[0][1] not in luns:
         return None
     lun = luns[found[0][1]]
-    if not any(event.node == found[1] and event.data["lun"] == lun for event in scene.history.kinds("write")):
+    if not any(event.node == found[1] and event.data["lun"] == lun for event in scene.history.events_of("write")):
         return None  # nobody watches this disk
     return add(scene, (scene.tell(ns, "storage", found[2], "write", lun=lun, count=3) for ns in scene.every(1.0)))
 
 
 @plant("single writer", least_s=0.3)
 def writes_after_its_fencing(scene: Scene) -> Made:
-    for cut in scene.history.kinds("power.off"):
-        last = [event for event in scene.history.kinds("write") if event.node == cut.node and event.t_ns < cut.t_ns]
-        on_ns = next((event.t_ns for event in scene.history.kinds("power.on") if event.node == cut.node
+    for cut in scene.history.events_of("power.off"):
+        last = [event for event in scene.history.events_of("write") if event.node == cut.node and event.t_ns < cut.t_ns]
+        on_ns = next((event.t_ns for event in scene.history.events_of("power.on") if event.node == cut.node
                       and event.t_ns > cut.t_ns), scene.history.log_end_ns)
         if last and on_ns - cut.t_ns > SECOND:
             at_ns = cut.t_ns + scene.random.randrange(SECOND // 5, SECOND)
@@ -236,7 +236,7 @@ def fenced_without_a_cause(scene: Scene) -> Made:
     first_ns = scene.history.first_fault_ns()
     if not _fences(scene) or first_ns is None or scene.begin_ns < first_ns:
         return None
-    costs = [record.cost for record in fault_records(scene.history) if record.begin.t_ns < scene.begin_ns]
+    costs = [record.impact for record in fault_records(scene.history) if record.begin.t_ns < scene.begin_ns]
     touched = frozenset().union(*(cost.lost | cost.victims for cost in costs))
     is_split = any(cost.unheard or cost.unsteady for cost in costs)
     node = pick(scene, (node for node in _idle(scene) if scene.quiet() or not is_split and node not in touched))
@@ -255,8 +255,8 @@ def a_machine_ends_by_itself(scene: Scene) -> Made:
 
 @plant("one fault, one fencing", "fenced only for cause", least_s=2.0, most_s=4.0)
 def shot_again_while_it_boots(scene: Scene) -> Made:
-    for cut in scene.history.kinds("power.off"):
-        on = next((event for event in scene.history.kinds("power.on") if event.node == cut.node
+    for cut in scene.history.events_of("power.off"):
+        on = next((event for event in scene.history.events_of("power.on") if event.node == cut.node
                    and event.t_ns > cut.t_ns), None)
         if is_fencing(cut) and on and _fences(scene):
             return _stopped(scene.at(on.t_ns + SECOND // 4, on.t_ns + 4 * SECOND, scene.random), cut.node)
@@ -266,8 +266,8 @@ def shot_again_while_it_boots(scene: Scene) -> Made:
 @plant("one fault, one fencing", "fenced only for cause", least_s=4.0)
 def fenced_once_more(scene: Scene) -> Made:
     """Who was fenced, is back as a member, and is fenced again; nothing has befallen it since."""
-    done = [event for event in scene.history.kinds("power.off") if is_fencing(event) and event.t_ns < scene.begin_ns]
-    faults = [event.t_ns for event in scene.history.kinds("fault.begin")]
+    done = [event for event in scene.history.events_of("power.off") if is_fencing(event) and event.t_ns < scene.begin_ns]
+    faults = [event.t_ns for event in scene.history.events_of("fault.begin")]
     node = pick(scene, {event.node for event in done if not any(event.t_ns < ns < scene.begin_ns for ns in faults)}
                  & set(_idle(scene)))
     return node and _stopped(scene, node)

@@ -12,8 +12,8 @@ from typing import Any
 from fenceline.core.clock import SECOND
 from fenceline.judge import build_history
 from fenceline.judge.agreed import is_expected
-from fenceline.judge.faultlog import fault_records
-from fenceline.judge.history import History, Interval, Key, part_key
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History, Interval, Key, resource_key
 from fenceline.model.addressing import mac
 from fenceline.model.cost import Impact
 from fenceline.model.event import Event
@@ -62,10 +62,10 @@ class Scene:
         if not any(piece.start.latest_ns < self.begin_ns and (piece.end is None or piece.end.latest_ns > self.until_ns)
                    and any(event.node == node and event.source == "guest"
                            for event in self.history.between(piece.start.latest_ns, self.begin_ns))
-                   for piece in self.history.executing(node)):
+                   for piece in self.history.running_intervals(node)):
             return False
         return not any(event.node == node and self.begin_ns <= event.t_ns <= self.until_ns
-                       for event in self.history.kinds("agent.start"))
+                       for event in self.history.events_of("agent.start"))
 
     def held(self, key: Key) -> list[str]:
         """The nodes that held ``key`` all the time."""
@@ -94,7 +94,7 @@ class Scene:
         a mount need not execute."""
         for service in self.topology.services.values():
             for part in service.group:
-                key = part_key(part)
+                key = resource_key(part)
                 if key and key[0] == kind and not (one_only and service.active == "all"):
                     for owner in (one for one in self.held(key) if kind == "mount" or self.up(one)):
                         yield from ((key, owner, node) for node in self.free(key) if node != owner)
@@ -114,7 +114,7 @@ class Scene:
         for record in fault_records(self.history):
             if record.begin.t_ns > self.until_ns:
                 continue
-            cost = record.cost
+            cost = record.impact
             others = cost.lost | cost.left | cost.unfit | cost.victims | {one for _, one in cost.unfit_for}
             rest = replace(cost, lost=_NONE, left=_NONE, unfit=_NONE, victims=_NONE, unfit_for=_NONE,
                            unfenceable=_NONE, devices_out=_NONE, disarmed=_NONE)
@@ -124,7 +124,7 @@ class Scene:
 
     def quiet(self) -> bool:
         """Whether every fault that began was over long before, so that it is no reason for anything."""
-        return all(record.begin.t_ns > self.until_ns or (record.over_ns is not None and record.over_ns
+        return all(record.begin.t_ns > self.until_ns or (record.ended_ns is not None and record.ended_ns
                                                          < self.begin_ns - LONG_NS)
                    for record in fault_records(self.history))
 
@@ -214,7 +214,7 @@ def moved(event: Event, by_ns: int) -> Event:
 
 def keys_of(service: Service) -> list[Key]:
     """What a node holds that has ``service``."""
-    return [key for part in service.group if (key := part_key(part)) is not None]
+    return [key for part in service.group if (key := resource_key(part)) is not None]
 
 
 # -- plants -----------------------------------------------------------------------------------------------------------

@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.findings import Tally
-from fenceline.judge.history import OFF, History, Interval
-from fenceline.judge.promise import promise
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import OFF, History, Interval
+from fenceline.judge.registry import invariant
 from fenceline.model.verdict import CheckResult, Verdict
 
 
-@promise("the lease is waited out", order=310, safety=True, says="the lease was waited out",
-         breaks="the address of a leader that lost its power was taken before its lease could have ended")
+@invariant("the lease is waited out", order=310, safety=True, step_text="the lease was waited out",
+         violated_when="the address of a leader that lost its power was taken before its lease could have ended")
 def lease_waited_out(history: History) -> CheckResult:
     """Who takes the address of a leader that was switched off does not take it before the end of the lease, which was
     renewed ``loop_wait`` ago at the most, or while PostgreSQL and etcd were asked again (``retry_timeout``)."""
     tally = Tally("the lease is waited out")
     stack = history.topology.stack
     if stack.kind != "patroni":
-        return tally.finding("not judged: there is no lease")
+        return tally.result("not judged: there is no lease")
     least_ns = round((stack.ttl - stack.loop_wait - stack.retry_timeout) * SECOND)
     taken = 0
-    for _, intervals in history.held("address"):
+    for _, intervals in history.intervals_by_key("address"):
         for before, now in zip(intervals, intervals[1:], strict=False):
             off = _switched_off(history, before)
             if now.node == before.node or off is None:
@@ -31,7 +31,7 @@ def lease_waited_out(history: History) -> CheckResult:
                 tally.add(Verdict.FAIL, now.start.latest_ns, f"{now.node} took the address {at_most / SECOND:.1f} s "
                           f"after {before.node} lost its power, whose lease had {least_ns / SECOND:g} s at least",
                           *now.events)
-    return tally.finding(f"{taken} of a leader that was off" if taken else "no leader lost its power")
+    return tally.result(f"{taken} of a leader that was off" if taken else "no leader lost its power")
 
 
 def _switched_off(history: History, held: Interval) -> Interval | None:

@@ -1,0 +1,247 @@
+"""Which partition of the cluster should survive a given impact, and which services it is required to run.
+
+These are pure functions of a topology and the combined impact of all active faults.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from functools import lru_cache
+from itertools import combinations
+
+from fenceline.model import damage
+from fenceline.model.cost import Impact, Link
+from fenceline.model.storage import kinds_in
+from fenceline.model.topology import Topology
+
+Partition = frozenset[str]
+
+
+def is_survivable(topology: Topology, off: Collection[str] = (), cut: Collection[str] = (),
+               paused: Collection[str] = ()) -> bool:
+    """Return whether all services should keep running without the nodes that are ``off``, ``cut`` or ``paused``."""
+    impact = Impact()
+    for node in sorted({*off, *cut, *paused}):
+        impact |= damage.machine_lost(topology, node)
+    return all(exemption_reason(topology, name, impact) is None for name in topology.services)
+
+
+def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_in_place: bool = False) -> str | None:
+    """Return why ``service`` is not required to run under ``impact``, or None if it is required.
+
+    Set ``stays_in_place`` for a service that keeps running on its node, so that no fencing is needed first.
+    """
+    if service in impact.stopped:
+        return "no node can run it: its disk, export or address is gone, or it was told to stop"
+    host = topology.storage_host(service)
+    if host is not None and host in impact.lost | impact.left | impact.unfit:
+        return f"the storage host {host} is unavailable"
+    real_servers = topology.services[service].real_servers
+    if real_servers and all(node in impact.lost | impact.left | impact.unfit for node in real_servers):
+        role = "client" if topology.services[service].client else "real server"
+        return f"no {role} ({', '.join(real_servers)}) is left"
+    reasons = [_exemption_in(topology, service, impact, partition, stays_in_place) for partition in surviving_partitions(topology, impact)]
+    if not reasons:
+        return _no_quorum_reason(topology, impact)
+    return None if None in reasons else reasons[0]
+
+
+def _no_quorum_reason(topology: Topology, impact: Impact) -> str:
+    """Describe why no partition has quorum: name the missing nodes, or else the partitioned members."""
+    missing = set(topology.cluster_nodes) - _live_members(topology, impact) or set(partition_victims(topology, impact))
+    device, alive = topology.stack.quorum.device, _live_members(topology, impact)
+    if device and alive and not any(_reaches_quorum_device(topology, impact, node) for node in alive):
+        missing |= {device}
+    details = [f"without {', '.join(sorted(missing))}"] if missing else []
+    details += [f"where {impact.votes} votes are expected"] if impact.votes else []
+    return f"no quorum {' '.join(details)}"
+
+
+def _exemption_in(topology: Topology, service: str, impact: Impact, partition: Partition, stays_in_place: bool) -> str | None:
+    """Return why the quorate ``partition`` is not required to run ``service``, or None if it is."""
+    blocker = None if stays_in_place else _fencing_blocker(topology, impact, partition)
+    if blocker:
+        return blocker
+    eligible = _eligible_nodes(topology, service, impact, partition)
+    if not eligible:
+        return f"no node of its failover domain ({', '.join(topology.preferred_nodes(service))}) is eligible to run it"
+    settings = topology.services[service]
+    for other in settings.apart_from:
+        if other not in impact.stopped and len(eligible) == 1 and eligible == _eligible_nodes(topology, other, impact, partition):
+            return f"only {', '.join(eligible)} is left, and is needed for {other}, which must run on a different node"
+    for other in (*settings.after, *settings.colocated_with):
+        reason = exemption_reason(topology, other, impact, stays_in_place=stays_in_place)
+        if reason:
+            return f"it needs {other}, and {reason}"
+    return None
+
+
+def _eligible_nodes(topology: Topology, service: str, impact: Impact, partition: Partition) -> frozenset[str]:
+    """Return the nodes on which ``partition`` can run ``service``."""
+    serving = {*partition, *topology.nodes_with("remote")} - impact.lost - impact.left - impact.unfit
+    return frozenset(node for node in topology.preferred_nodes(service)
+                     if node in serving and (service, node) not in impact.unfit_for)
+
+
+def _fencing_blocker(topology: Topology, impact: Impact, partition: Partition) -> str | None:
+    """Return why ``partition`` cannot fence the other nodes, or None if it can."""
+    if topology.fencing.method == "none":
+        return None
+    others = {node for node in topology.service_nodes if node in impact.lost} | (_live_members(topology, impact) - partition)
+    unsafe = sorted((others | impact.victims) & unfenceable_nodes(topology, impact))
+    if unsafe:
+        return f"{', '.join(unsafe)} can't be fenced"
+    if others and partition <= impact.disarmed:
+        return f"{', '.join(sorted(partition))} can't fence {', '.join(sorted(others))}: no fence device is reachable"
+    return None
+
+
+def unfenceable_nodes(topology: Topology, impact: Impact) -> frozenset[str]:
+    """Return the nodes that cannot be fenced: each fencing level has a failed device, or most SBD devices are gone."""
+    without_level = (node for node, _ in impact.devices_out if all(
+        any((node, device) in impact.devices_out for device in level) for level in topology.fencing.levels_of(node)))
+    return impact.unfenceable | frozenset(without_level) | damage.pills_lost(topology, impact.pills).unfenceable
+
+
+# -- partitions ----------------------------------------------------------------------------------------------
+
+
+def surviving_partitions(topology: Topology, impact: Impact) -> tuple[Partition, ...]:
+    """Return the largest fully connected partitions that have quorum. One of them should survive.
+
+    There are several if they are equal in size, and none if no partition has quorum.
+    """
+    by_size = sorted(connected_partitions(topology, impact), key=lambda partition: (-len(partition), sorted(partition)))
+    quorate = [partition for partition in by_size if has_quorum(topology, impact, partition)]
+    return tuple(partition for partition in quorate if len(partition) == len(quorate[0]))
+
+
+def partition_victims(topology: Topology, impact: Impact) -> frozenset[str]:
+    """Return the members that a network partition makes legitimate fencing victims.
+
+    These are the members outside at least one partition that may survive. The set is empty if the cluster is connected.
+    """
+    connected = connected_partitions(topology, impact)
+    alive = _live_members(topology, impact)
+    survivors = surviving_partitions(topology, impact) or tuple(connected)
+    return frozenset(node for partition in survivors for node in alive - partition)
+
+
+def poorly_connected(topology: Topology, impact: Impact) -> frozenset[str]:
+    """Return the members whose link to another member is so poor that either may be declared dead."""
+    bad_links = impact.unheard | impact.unsteady
+    return frozenset(node for partition in connected_partitions(topology, impact) for pair in combinations(sorted(partition), 2)
+                     if not _hear_each_other(bad_links, topology, *pair) for node in pair)
+
+
+def legitimate_victims(topology: Topology, impact: Impact) -> frozenset[str]:
+    """Return the nodes that the cluster may legitimately fence under ``impact``."""
+    nodes = frozenset(topology.service_nodes)
+    return partition_victims(topology, impact) | poorly_connected(topology, impact) | (nodes & (impact.lost | impact.victims))
+
+
+def has_quorum(topology: Topology, impact: Impact, partition: Partition) -> bool:
+    """Return whether the members of ``partition`` have quorum together."""
+    quorum = topology.stack.quorum
+    if not partition:
+        return False
+    if quorum.without_quorum == "ignore":
+        return True
+    if quorum.policy == "two_node" and impact.votes in (0, topology.expected_votes):
+        return True
+    votes = topology.votes_of(partition)
+    if any(_reaches_quorum_device(topology, impact, node) for node in partition):
+        votes += topology.device_votes
+    expected = impact.votes or topology.expected_votes
+    # last_man_standing survives successive losses but not simultaneous ones, so it is not required to survive either.
+    return 2 * votes > expected or (2 * votes == expected and _tie_breaker(topology) in partition)
+
+
+def _tie_breaker(topology: Topology) -> str | None:
+    """Return the member whose half survives an even split (``auto_tie_breaker``), or None."""
+    setting, nodes = topology.stack.quorum.auto_tie_breaker, topology.cluster_nodes
+    return {"lowest": nodes[0], "highest": nodes[-1]}.get(setting, setting)
+
+
+def _reaches_quorum_device(topology: Topology, impact: Impact, node: str) -> bool:
+    """Return whether ``node`` can reach the quorum device."""
+    device = topology.stack.quorum.device
+    return not impact.quorum_device and device not in impact.lost | impact.left and not any(
+        (network, node, device) in impact.unheard or (network, device, node) in impact.unheard
+        for network in topology.networks_with("management"))
+
+
+def _live_members(topology: Topology, impact: Impact) -> frozenset[str]:
+    return frozenset(topology.cluster_nodes) - impact.lost - impact.left
+
+
+def connected_partitions(topology: Topology, impact: Impact) -> tuple[Partition, ...]:
+    """Return the maximal sets of live members in which every member hears every other."""
+    alive = _live_members(topology, impact)
+    disconnected = frozenset(pair for pair in combinations(sorted(alive), 2)
+                      if not _hear_each_other(impact.unheard, topology, *pair))
+    return _cliques(alive, disconnected)
+
+
+def _hear_each_other(unheard: Collection[Link], topology: Topology, first: str, second: str) -> bool:
+    return any((network, first, second) not in unheard and (network, second, first) not in unheard
+               for network in damage.heartbeats(topology)
+               if network in topology.networks_of(first) and network in topology.networks_of(second))
+
+
+@lru_cache(maxsize=256)
+def _cliques(nodes: Partition, disconnected: frozenset[tuple[str, str]]) -> tuple[Partition, ...]:
+    cliques = {nodes} if nodes else set()
+    for first, second in sorted(disconnected):
+        split = {partition - {removed} if {first, second} <= partition else partition for partition in cliques for removed in (first, second)}
+        cliques = {partition for partition in split if not any(partition < larger for larger in split)}
+    return tuple(sorted(cliques, key=sorted))
+
+
+# -- what may be interrupted -----------------------------------------------------------------------------------
+
+
+def affects_service(topology: Topology, service: str, node: str, impact: Impact, victims: Collection[str] = (), *,
+         in_place: bool = False) -> bool:
+    """Return whether ``impact`` justifies interrupting or moving ``service`` while it runs on ``node``.
+
+    ``victims`` are the nodes that the impact makes legitimate fencing targets. With ``in_place``, the question is
+    whether a restart on the same node is justified. A dependent service, or the need to make room for the services of a
+    lost node, justifies a move but never such a restart.
+    """
+    host = topology.storage_host(service)
+    unavailable = impact.lost | impact.left | impact.unfit
+    return (node in unavailable | impact.victims | set(victims)
+            or (topology.stack.makes_room and not in_place and not unavailable.isdisjoint(topology.service_nodes))
+            or (service, node) in impact.unfit_for
+            or host in unavailable
+            or bool((required_services if in_place else coupled_services)(topology, service) & (impact.disturbed | impact.stopped)))
+
+
+def spans_nodes(topology: Topology, service: str) -> bool:
+    """Return whether ``service`` depends on several nodes, because it runs or has a replica on each of them."""
+    return topology.services[service].active == "all" or any(
+        service in damage.services_on(topology, disk.name) for kind in kinds_in(topology) if kind.promotes
+        for disk in kind.disks(topology))
+
+
+def coupled_services(topology: Topology, service: str) -> frozenset[str]:
+    """Return ``service`` and all services tied to it by ordering, by colocation or by the stack moving them together.
+    """
+    return _reachable(service, {name: {*settings.after, *settings.colocated_with, *topology.stack.moved_with(topology, name), *(
+        other for other, other_settings in topology.services.items() if name in other_settings.colocated_with)}
+        for name, settings in topology.services.items()})
+
+
+def required_services(topology: Topology, service: str) -> frozenset[str]:
+    """Return ``service`` and all services that it cannot run without."""
+    return _reachable(service, {name: (*settings.after, *settings.colocated_with) for name, settings in topology.services.items()})
+
+
+def _reachable(start: str, edges: Mapping[str, Iterable[str]]) -> frozenset[str]:
+    reached, frontier = {start}, {start}
+    while frontier:
+        frontier = {other for name in frontier for other in edges.get(name, ())} - reached
+        reached |= frontier
+    return frozenset(reached)
+

@@ -1,0 +1,44 @@
+"""Health problems in the status that the cluster reports. Both live health checks and the judge use this module."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from fenceline.model.topology import Topology
+
+#: The prefix of a problem that is a failed action in the cluster's history.
+FAILED_ACTION = "failed action: "
+#: The states of a member that is present but not doing its work.
+_IDLE_STATES = ("standby", "pending", "unclean", "maintenance")
+
+
+def status_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
+    """Return the problems in ``status``, the data of a ``state`` event. The list is empty if the cluster is healthy."""
+    kept_down = topology.stack.kept_down
+    members, resources = status["members"], status["resources"]
+    online = {member["name"] for member in members if member["online"]}
+    problems = []
+    if not status["quorate"]:
+        problems.append("the partition of the DC has no quorum")
+    if status["coordinator"] is None and topology.stack.has_coordinator:
+        problems.append("no DC has been elected")
+    problems += [f"{node} is not online" for node in topology.service_nodes if node not in online]
+    problems += [f"{member['name']} is {state}" for member in members for state in _IDLE_STATES
+              if member[state] and not (member["name"] in kept_down and state in ("standby", "maintenance"))]
+    problems += [f"{resource['name']} is {resource['role']}{' (failed)' if resource['failed'] else ''}" for resource in resources
+              if (not resource["active"] or resource["failed"]) and resource["name"] not in kept_down]
+    problems += [f"{resource['name']} is active on {len(resource['nodes'])} nodes" for resource in resources if len(resource["nodes"]) > 1]
+    problems += [f"the fencing of {fencing['target']} is pending" for fencing in status.get("fencing", ())
+              if fencing["status"] == "pending"]
+    return problems + [f"{FAILED_ACTION}{failure}" for failure in status["failures"]]
+
+
+def unmanaged_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
+    """Return a message for the cluster if it is in maintenance mode, or else one for each unmanaged resource."""
+    if status["maintenance"]:
+        return ["the cluster is in maintenance mode"]
+    if any(member["maintenance"] for member in status["members"]):
+        return []  # ``status_problems`` reports the member, which explains its unmanaged resources
+    return [f"{resource['name']} is not managed" for resource in status["resources"]
+            if not resource["managed"] and resource["name"] not in topology.stack.kept_down]
