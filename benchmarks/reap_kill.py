@@ -23,7 +23,7 @@ from pathlib import Path
 
 from fenceline.journal.journal import open_entries
 from fenceline.journal.reap import reap
-from fenceline.machines import process
+from fenceline.host import process
 
 ROOT = Path(__file__).resolve().parents[1]
 WHOLE = 19.0  # s that a life takes on an idle machine: up, faults, healed, down
@@ -108,7 +108,7 @@ def one(folder: Path, lines: int | None, seconds: float, life_s: float) -> tuple
 def residue(names: list[str], groups: list[tuple[int, int]]) -> list[str]:
     """What the host still has of the runs ``names`` and their process ``groups``."""
     left = [f"process group {pid}" for pid, started in groups
-            if process.is_ours(pid, started) or process.group_members(pid)]
+            if process.is_same_process(pid, started) or process.group_members(pid)]
     for name in names:
         left += [str(path) for path in (Path("/var/run/netns") / name, Path(tempfile.gettempdir()) / name)
                  if path.exists()]

@@ -152,7 +152,7 @@ def pytest_terminal_summary(terminalreporter: object, config: pytest.Config) -> 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Scenarios of one cluster are played one after the other; one that needs a certain driver is skipped on the other,
     saying so."""
-    from fenceline.machines.drivers import DRIVERS, resolved_name
+    from fenceline.machines.drivers import DRIVERS, resolve_driver_name
     features = [item for item in items if isinstance(item.parent, FeatureFile)]
     if not features:
         return
@@ -162,7 +162,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in features:
         for needed in DRIVERS:
             if item.get_closest_marker(needed):
-                chosen = resolved_name(driver, option(config, "libvirt-uri"))
+                chosen = resolve_driver_name(driver, option(config, "libvirt-uri"))
                 if chosen != needed:
                     item.add_marker(pytest.mark.skip(reason=f"needs machines of the {needed} driver: "
                                                             f"--fenceline-driver={needed} (now: {chosen})"))
@@ -199,7 +199,7 @@ def _become_root_of_its_own(config: pytest.Config) -> None:
     if capture is not None:
         capture.stop_global_capturing()
     try:
-        rootless.again(sys.orig_argv)
+        rootless.reexec_if_unprivileged(sys.orig_argv)
     except HostError as error:
         raise pytest.UsageError(f"fenceline: {error}") from None
 
@@ -219,7 +219,7 @@ def _end_on_sigterm(config: pytest.Config) -> None:
     is still at it. Workers are told at once: pytest-xdist would let them be for 5 s."""
     if threading.current_thread() is not threading.main_thread() or signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:
         return
-    from fenceline.machines.process import signal_child
+    from fenceline.host.process import signal_child
 
     def end(*_: object) -> None:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)

@@ -27,9 +27,9 @@ psutil = pytest.importorskip("psutil", reason="pytest-fenceline[fleet] is not in
 
 #: `fenceline` on a host that has no guest image and no kernel.
 _FENCELINE = """
-import sys, fenceline.chaos.worker, fenceline.cli, fenceline.host.info
-fenceline.host.info.Host.image = lambda self: object()
-fenceline.chaos.worker.provide_kernel = lambda *_: None
+import sys, fenceline.chaos.worker, fenceline.cli, fenceline.machines.doctor.host_info
+fenceline.machines.doctor.host_info.HostInfo.image = lambda self: object()
+fenceline.chaos.worker.ensure_driver_kernel = lambda *_: None
 sys.exit(fenceline.cli.main(sys.argv[1:]))
 """
 

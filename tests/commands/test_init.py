@@ -18,7 +18,7 @@ from fenceline.chaos.plan import load_plan
 from fenceline.chaos.profile import load_profile
 from fenceline.cli import main, make_parser
 from fenceline.cli.commands.init import CI
-from fenceline.host.info import host_packages
+from fenceline.machines.doctor.host_info import host_packages
 from fenceline.model.load import load_topology
 from tests.scenario.test_plugin import CHECKOUT, CONFTEST
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.host import checks
-from fenceline.host.checks import GIB, State
-from fenceline.host.doctor import all_checks, examine, missing_packages, report
-from fenceline.host.info import Host
+from fenceline.machines.doctor import checks
+from fenceline.machines.doctor.checks import GIB, State
+from fenceline.machines.doctor.report import all_checks, examine, missing_packages, format_report
+from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.libvirt import checks as libvirt_checks
 from fenceline.machines.virtual import checks as virtual_checks
 from fenceline.machines.virtual.build import VirtualKernel
@@ -21,7 +21,7 @@ IMAGE = fake_image(Path("/cache/k"), uml_kernel_version="7.2")
 KERNEL = VirtualKernel(Path("/cache/kernels/7.2-k/linux"), "7.2", "k")
 
 
-class FakeHost(Host):
+class FakeHost(HostInfo):
     """A host with everything, except what ``changes`` says."""
 
     def __init__(self, **changes: object) -> None:
@@ -52,13 +52,13 @@ class FakeHost(Host):
     def euid(self):
         return self.values["euid"]
 
-    def without_root(self):
+    def rootless_obstacles(self):
         return self.values["without_root"]
 
     def sandbox_problem(self):
         return self.values["sandbox"]
 
-    def has_many_ids(self):
+    def has_subordinate_ids(self):
         return self.values["many_ids"]
 
     def capabilities(self):
@@ -70,7 +70,7 @@ class FakeHost(Host):
     def read(self, path):
         return self.values["files"].get(path, "")
 
-    def open_tun(self):
+    def tun_problem(self):
         return self.values["tun"]
 
     def image(self):
@@ -79,7 +79,7 @@ class FakeHost(Host):
     def exists(self, path):
         return path != Path("/dev/kvm") or self.values["kvm_device"]
 
-    def free(self, path):
+    def free_bytes(self, path):
         return self.values["free"].get(str(path), 100 * GIB)
 
     def memory_available(self):
@@ -122,7 +122,7 @@ def test_a_good_host_is_ready_with_all_drivers():
 @pytest.mark.parametrize("euid", [1000, 0])
 def test_who_has_no_rights_is_ready_where_the_host_lets_him(euid):
     found = examine(FakeHost(euid=euid, capabilities=0))
-    assert found.is_ready and "not needed: clusters are made in user namespaces" in report(found)
+    assert found.is_ready and "not needed: clusters are made in user namespaces" in format_report(found)
 
 
 def programs(*missing: str) -> dict:
@@ -217,7 +217,7 @@ def test_what_is_missing_is_said_with_the_way_out(name, changes, state, text, fi
     assert fix in check.fix
     assert found.drivers == drivers
     assert found.is_ready == bool(drivers)
-    said = report(found)
+    said = format_report(found)
     assert f"drivers that work: {', '.join(drivers) or 'none'}" in said
     assert check.text in said and check.fix in said
 
@@ -248,7 +248,7 @@ def test_what_is_missing_on_a_bare_host_is_installed_by_bootstrap():
     bare = examine(BareHost(image=None, kernel=None, kvm_device=False))
     named = missing_packages(bare)
     assert {"bison", "iproute2", "qemu-utils"} <= set(named)
-    assert f"apt-get install {' '.join(named)}\n" in report(bare)  # all of it in one line
+    assert f"apt-get install {' '.join(named)}\n" in format_report(bare)  # all of it in one line
     installed = Path(checks.__file__).with_name("packages.txt").read_text().splitlines()
     assert set(named) - {"apt", "dpkg"} <= set(installed)  # a Debian without these two is none
 
@@ -256,27 +256,27 @@ def test_what_is_missing_on_a_bare_host_is_installed_by_bootstrap():
 def test_the_real_host_is_looked_at_quickly():
     before = os.times()
     # without the probe of KVM, which is tried once per boot
-    found = examine(Host(), [check for check in all_checks() if check is not libvirt_checks.kvm])
-    assert report(found)
+    found = examine(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.kvm])
+    assert format_report(found)
     assert sum(os.times()[:4]) - sum(before[:4]) < 3  # s of CPU time: a busy host may let it wait for that
 
 
 def test_a_journal_is_dead_only_if_nobody_holds_it(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path))
-    monkeypatch.setattr("fenceline.host.info._YOUNG", 0.0)
+    monkeypatch.setattr("fenceline.machines.doctor.host_info._LOCK_GRACE_S", 0.0)
     folder = tmp_path / "journal"
     folder.mkdir()
     for name in ("alive", "dead"):
         (folder / f"{name}.jsonl").write_text("")
     with (folder / "alive.jsonl").open("r+") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
-        assert Host().dead_journals() == ["dead"]
-    monkeypatch.setattr("fenceline.host.info._YOUNG", 60.0)
-    assert Host().dead_journals() == []  # both too young to tell
+        assert HostInfo().dead_journals() == ["dead"]
+    monkeypatch.setattr("fenceline.machines.doctor.host_info._LOCK_GRACE_S", 60.0)
+    assert HostInfo().dead_journals() == []  # both too young to tell
 
 
 def test_free_space_is_that_of_the_nearest_folder_that_exists(tmp_path):
-    assert Host().free(tmp_path / "not" / "yet") > 0
+    assert HostInfo().free_bytes(tmp_path / "not" / "yet") > 0
     if os.geteuid() != 0:
         tmp_path.chmod(0o500)
-        assert Host().free(tmp_path) == -1
+        assert HostInfo().free_bytes(tmp_path) == -1

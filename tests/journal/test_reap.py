@@ -18,8 +18,8 @@ from fenceline.core.errors import HostError
 from fenceline.journal import journal as journal_module
 from fenceline.journal import reap as module
 from fenceline.journal.journal import Journal, open_entries
-from fenceline.journal.reap import reap, reap_one
-from fenceline.machines import process
+from fenceline.journal.reap import reap, reap_journal
+from fenceline.host import process
 from fenceline.machines.fabric import Fabric
 from fenceline.model.load import load_topology
 from tests.clocks import PATIENCE, eventually
@@ -96,14 +96,14 @@ def test_a_living_run_is_left_alone(folder, tmp_path, child):
 
 def test_a_journal_of_which_all_is_undone_is_removed(folder):
     path = dead_journal(folder)
-    assert reap_one(path) == module.Reaped(path, False)
+    assert reap_journal(path) == module.ReapResult(path, False)
     assert not path.exists()
 
 
 def test_newest_first(folder, monkeypatch):
     order = []
     monkeypatch.setitem(module._UNDO, "test", lambda entry: order.append(entry.undo["n"]) or f"test {entry.undo['n']}")
-    found = reap_one(dead_journal(folder, *(("test", {"n": n}) for n in range(5))))
+    found = reap_journal(dead_journal(folder, *(("test", {"n": n}) for n in range(5))))
     assert order == [4, 3, 2, 1, 0] and found.undone == tuple(f"test {n}" for n in order)
 
 
@@ -130,7 +130,7 @@ def test_twice_is_harmless(folder, tmp_path, child):
 
 
 def test_one_that_was_faster(folder):
-    assert reap_one(folder / "gone.jsonl") == module.Reaped(folder / "gone.jsonl", False)
+    assert reap_journal(folder / "gone.jsonl") == module.ReapResult(folder / "gone.jsonl", False)
 
 
 # -- what it refuses -----------------------------------------------------------------------------------------------
@@ -142,7 +142,7 @@ def test_a_namespace_that_is_no_runs(folder, monkeypatch, name):
     monkeypatch.setattr(module, "remove_namespace", lambda name: pytest.fail(f"removed {name!r}"))
     monkeypatch.setattr(module, "namespace_pids", lambda name: pytest.fail(f"looked into {name!r}"))
     path = dead_journal(folder, ("netns", {"name": name}))
-    found = reap_one(path)
+    found = reap_journal(path)
     assert len(found.problems) == 1 and "refused" in found.problems[0] and path.exists()
 
 
@@ -154,7 +154,7 @@ def test_a_folder_that_is_no_runs(folder, tmp_path, place):
     if ".." not in place:
         victim.mkdir(exist_ok=True)
     path = dead_journal(folder, ("folder", {"path": f"{tmp_path}/{place}"}))
-    found = reap_one(path)
+    found = reap_journal(path)
     assert "refused" in found.problems[0] and path.exists()
     assert victim.exists() and (tmp_path / "other").exists()
 
@@ -164,7 +164,7 @@ def test_a_link_is_not_followed(folder, tmp_path):
     (tmp_path / "precious").mkdir()
     (tmp_path / "precious" / "file").touch()
     (mine / "link").symlink_to(tmp_path / "precious")
-    reap_one(dead_journal(folder, ("folder", {"path": str(mine)})))
+    reap_journal(dead_journal(folder, ("folder", {"path": str(mine)})))
     assert not mine.exists() and (tmp_path / "precious" / "file").exists()
 
 
@@ -172,7 +172,7 @@ def test_a_link_is_not_followed(folder, tmp_path):
 def test_what_it_does_not_know_is_a_problem_and_stays_written_down(folder, tmp_path, entry):
     mine = run_folder(tmp_path)
     path = dead_journal(folder, ("folder", {"path": str(mine)}), entry)
-    found = reap_one(path)
+    found = reap_journal(path)
     assert len(found.problems) == 1 and found.problems[0].startswith(entry[0])
     assert found.undone == (f"folder {mine}",) and not mine.exists()  # the rest is undone all the same
     assert path.exists() and len(open_entries(path)) == 2
@@ -192,7 +192,7 @@ def test_what_can_not_be_removed_is_said(folder, monkeypatch, error):
         raise error
     monkeypatch.setitem(module._UNDO, "test", fail)
     path = dead_journal(folder, ("test", {}))
-    found = reap_one(path)
+    found = reap_journal(path)
     assert found.problems[0].startswith("test: ") and path.exists()
 
 
@@ -203,13 +203,13 @@ def test_a_stranger_with_the_same_pid_lives(folder, child):
     started = process.start_time(child.pid)
     for group in (True, False):
         path = dead_journal(folder, ("process", {"pid": child.pid, "start_time": started - 1, "group": group}))
-        assert reap_one(path) == module.Reaped(path, False)
+        assert reap_journal(path) == module.ReapResult(path, False)
         assert child.poll() is None
 
 
 def test_a_process_alone(folder, child):
     path = dead_journal(folder, ("process", {"pid": child.pid, "start_time": process.start_time(child.pid)}))
-    assert reap_one(path).undone == (f"process {child.pid}",)
+    assert reap_journal(path).undone == (f"process {child.pid}",)
     assert child.wait(PATIENCE) == -signal.SIGKILL
 
 
@@ -220,7 +220,7 @@ def test_a_group_whose_leader_has_gone(folder):
     member = int(leader.stdout.readline())
     leader.wait()
     assert process.start_time(member) is not None
-    reap_one(dead_journal(folder, ("process", {"pid": leader.pid, "start_time": started, "group": True})))
+    reap_journal(dead_journal(folder, ("process", {"pid": leader.pid, "start_time": started, "group": True})))
     assert process.start_time(member) is None
     leader.stdout.close()
 
@@ -364,7 +364,7 @@ def test_a_process_in_the_namespace_is_found_without_being_written_down(folder):
     inside = sleeper_in(identity)
     outside = sleeper()
     try:
-        found = reap_one(dead_journal(folder, ("netns", {"name": f"fl-{identity}"})))
+        found = reap_journal(dead_journal(folder, ("netns", {"name": f"fl-{identity}"})))
         assert found.problems == () and not (NETNS / f"fl-{identity}").exists()
         assert inside.wait(PATIENCE) == -signal.SIGKILL
         assert outside.poll() is None

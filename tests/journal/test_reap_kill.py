@@ -21,7 +21,7 @@ import pytest
 
 from fenceline.journal.journal import Journal
 from fenceline.journal.reap import reap
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.machines.fabric import Fabric
 from fenceline.model.load import load_topology
 from tests.clocks import PATIENCE, eventually

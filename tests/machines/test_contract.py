@@ -22,7 +22,7 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import MachineError
 from fenceline.journal.journal import Journal
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver
 from fenceline.machines.virtual.build import VirtualKernel

@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.core.errors import HostError
 from fenceline.machines import drivers, image
-from fenceline.machines.drivers import DRIVERS, make_driver, names, resolved_name
+from fenceline.machines.drivers import DRIVERS, make_driver, driver_names, resolve_driver_name
 from fenceline.machines.libvirt import kvm
 
 
@@ -29,24 +29,24 @@ def no_kvm(monkeypatch):
 
 
 def test_the_shipped_ones_come_through_the_registry():
-    assert names() == ("auto", "libvirt", "uml", "virtual")
+    assert driver_names() == ("auto", "libvirt", "uml", "virtual")
     assert all(DRIVERS[name].name == name and DRIVERS[name].title for name in DRIVERS)
 
 
 def test_uml_is_taken_where_kvm_does_not_work_and_libvirt_where_it_does(monkeypatch, no_kvm):
-    assert resolved_name("auto") == "uml"
-    assert resolved_name("auto", "qemu:///system") == "libvirt"
-    assert resolved_name("uml", "qemu:///system") == "uml"
+    assert resolve_driver_name("auto") == "uml"
+    assert resolve_driver_name("auto", "qemu:///system") == "libvirt"
+    assert resolve_driver_name("uml", "qemu:///system") == "uml"
     monkeypatch.setattr(image, "find_image", lambda: "an image")
     for works, chosen in ((True, "libvirt"), (False, "uml")):
         monkeypatch.setattr(kvm, "kvm_usable", lambda image, works=works: (works, ""))
-        assert resolved_name("auto") == chosen
+        assert resolve_driver_name("auto") == chosen
 
 
 def test_one_of_somebody_else_is_named_made_and_preferred_as_it_says(plug_in, no_kvm):
     plug_in(0)
-    assert names() == ("auto", "cloud", "libvirt", "uml", "virtual")
-    assert resolved_name("auto") == "uml"
+    assert driver_names() == ("auto", "cloud", "libvirt", "uml", "virtual")
+    assert resolve_driver_name("auto") == "uml"
     assert make_driver("cloud", "context", "somewhere") == ("cloud", "context", "somewhere")
     plug_in(3)
     assert make_driver("auto", "context") == ("cloud", "context", None)
@@ -61,5 +61,5 @@ def test_where_none_suits_by_itself_one_must_be_named(plug_in, monkeypatch):
     kind = plug_in(0)
     monkeypatch.setattr(DRIVERS, "_there", {"cloud": kind})
     with pytest.raises(HostError, match="no driver of machines suits this host by itself") as told:
-        resolved_name(drivers.AUTO)
+        resolve_driver_name(drivers.AUTO)
     assert "name one of cloud" in str(told.value) + told.value.detail

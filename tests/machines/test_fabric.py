@@ -23,9 +23,9 @@ from fenceline.faults import make_fault
 from fenceline.faults.base import FaultControl
 from fenceline.host import rootless
 from fenceline.journal.journal import Journal, open_entries
-from fenceline.machines import namespace
+from fenceline.host import namespace
 from fenceline.machines.fabric import Fabric
-from fenceline.machines.namespace import remove_namespace
+from fenceline.host.namespace import remove_namespace
 from fenceline.model.addressing import address, mac
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog

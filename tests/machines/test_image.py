@@ -80,7 +80,7 @@ def test_key_follows_the_recipe(monkeypatch, tmp_path):
 def test_a_kernel_that_a_plug_in_brings_makes_another_image(monkeypatch):
     before = recipe_key()
     monkeypatch.setitem(DRIVERS._items, "coffee", SimpleNamespace(
-        recipe="9.9", put_kernel=print, kernel_packages=print, describe_kernel=print))
+        recipe="9.9", install_kernel=print, kernel_packages=print, describe_kernel=print))
     assert recipe_key() != before
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.core.errors import MachineError
-from fenceline.machines import process
+from fenceline.host import process
 from tests.clocks import PATIENCE, eventually
 from tests.test_imports import MODULES
 
@@ -39,8 +39,8 @@ def start():
 def test_when_a_process_started(start):
     first = start("sleep", "100")
     assert process.start_time(first.pid) == process.start_time(first.pid) > process.start_time(os.getpid()) > 0
-    assert process.is_ours(first.pid, process.start_time(first.pid))
-    assert not process.is_ours(first.pid, process.start_time(first.pid) - 1)
+    assert process.is_same_process(first.pid, process.start_time(first.pid))
+    assert not process.is_same_process(first.pid, process.start_time(first.pid) - 1)
 
 
 def test_a_command_whose_name_looks_like_the_fields_after_it(start, tmp_path):
@@ -57,7 +57,7 @@ def test_the_dead_have_no_start_even_as_zombies(start):
     assert process.start_time(child.pid) is None  # not waited for yet: a zombie
     child.wait()
     assert process.start_time(child.pid) is None
-    assert not process.is_ours(child.pid, 1)
+    assert not process.is_same_process(child.pid, 1)
 
 
 #: Two children, then a line.
@@ -115,11 +115,11 @@ def test_a_group_is_stopped_when_nobody_of_it_executes(start):
 
 
 def test_a_group_that_can_not_be_stopped_goes_on(family, monkeypatch):
-    monkeypatch.setattr(process, "_executes", lambda pid: True)
+    monkeypatch.setattr(process, "_is_executing", lambda pid: True)
     with pytest.raises(MachineError, match=f"group {family.pid} is not stopped 0.05 s after SIGSTOP"):
-        process.stop_group(family.pid, within=0.05)
+        process.stop_group(family.pid, timeout_s=0.05)
     monkeypatch.undo()
-    eventually(lambda: all(process._executes(pid) for pid in process.group_members(family.pid)))
+    eventually(lambda: all(process._is_executing(pid) for pid in process.group_members(family.pid)))
 
 
 def test_one_is_killed_only_if_it_is_the_one(start):
@@ -150,9 +150,9 @@ def test_who_got_the_number_of_one_that_ended_is_not_killed(start):
 def test_all_that_survive_are_an_error(start, monkeypatch):
     child = start("sleep", "100")
     monkeypatch.setattr(process.signal, "pidfd_send_signal", lambda fd, number: None)
-    monkeypatch.setattr(process, "_ended", lambda fd, within: False)
+    monkeypatch.setattr(process, "_wait_for_pidfd", lambda fd, within: False)
     with pytest.raises(MachineError, match=rf"survive SIGKILL for 0.05 s: pids \[{child.pid}\]"):
-        process.kill_all(lambda: [child.pid], within=0.05)
+        process.kill_all(lambda: [child.pid], timeout_s=0.05)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to go before others")
@@ -185,7 +185,7 @@ def test_a_group_that_survives_is_an_error(start, monkeypatch):
     monkeypatch.setattr(process.os, "killpg", lambda group, number: None)
     monkeypatch.setattr(process, "wait_exit", lambda pid, within: False)
     with pytest.raises(MachineError, match=rf"group {child.pid} survives SIGKILL for 0.05 s: pids \[{child.pid}"):
-        process.kill_group(child.pid, within=0.05)
+        process.kill_group(child.pid, timeout_s=0.05)
     monkeypatch.undo()
 
 
@@ -267,7 +267,7 @@ def test_nobody_else_on_the_host_kills():
     found = [name for name, path in MODULES.items() if _SIGNALS.search(path.read_text())]
     # what runs inside of a guest, or of its image, has a process table of its own
     assert set(found) == {"fenceline.config.source.tool_readers", "fenceline.guest.service_processes",
-                          "fenceline.machines.process"}
+                          "fenceline.host.process"}
 
 
 @pytest.mark.parametrize("line", ["os.killpg(1, 9)", "os.waitpid(1, 0)", "child.terminate()", "child.send_signal(9)",

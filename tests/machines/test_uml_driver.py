@@ -20,8 +20,8 @@ from fenceline.core.errors import HostError, MachineError
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.guest.seed import Seed
 from fenceline.journal.journal import Journal, open_entries
-from fenceline.machines import process
-from fenceline.machines.console import file_end
+from fenceline.host import process
+from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver
 from fenceline.observe.log import EventLog
@@ -137,7 +137,7 @@ def test_start_and_power_cut(machine, world):
     assert machine.power() is Power.ON
     entry = running_entry(world)
     pid = entry.undo["pid"]
-    assert entry.kind == "process" and entry.undo["group"] and process.is_ours(pid, entry.undo["start_time"])
+    assert entry.kind == "process" and entry.undo["group"] and process.is_same_process(pid, entry.undo["start_time"])
     eventually(lambda: "child" in machine.spec.console.read_text())
     members = process.group_members(pid)
     assert len(members) == 2
@@ -389,9 +389,9 @@ def test_close_may_be_repeated_and_leaves_nothing(machine, world):
 
 def test_the_end_of_a_console(tmp_path):
     path = tmp_path / "x.log"
-    assert file_end(path, "console") == f"(no console at {path})"
+    assert last_lines(path, "console") == f"(no console at {path})"
     path.write_bytes(b"".join(b"line %d\r\n" % number for number in range(10_000)) + b"\xff\n")
-    lines = file_end(path, "console", 3).splitlines()
+    lines = last_lines(path, "console", 3).splitlines()
     assert lines == [f"last lines of {path}:", "  line 9998", "  line 9999", "  \ufffd"]
 
 

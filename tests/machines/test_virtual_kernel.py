@@ -12,7 +12,7 @@ from fenceline.cli.commands import host
 from fenceline.core.errors import HostError
 from fenceline.machines import debs
 from fenceline.machines.debs import ToolError
-from fenceline.machines.drivers import provide_kernel
+from fenceline.machines.drivers import ensure_driver_kernel
 from fenceline.machines.virtual import build
 from fenceline.machines.virtual.build import KernelBuildError
 from tests.fakes import fake_image
@@ -83,7 +83,7 @@ def test_the_first_use_compiles_it_and_only_for_machines_that_need_it(monkeypatc
     said = []
     monkeypatch.setattr(build, "ensure_kernel", lambda progress: progress("compiling"))
     for driver in ("uml", "libvirt", "virtual"):
-        provide_kernel(driver, None, said.append)
+        ensure_driver_kernel(driver, None, said.append)
     assert said == ["compiling"]
 
 
@@ -168,12 +168,12 @@ def test_the_command_prints_the_key():
 
 
 def test_what_a_topology_needs_of_the_kernel_is_known_before_it_boots(cache):
-    from fenceline.machines.virtual.kind import lacks
+    from fenceline.machines.virtual.kind import missing_kernel_feature
     from fenceline.model.load import load_topology
     put(cache).joinpath("config").write_text("CONFIG_NFS_V4=y\n# CONFIG_NFS_V4_2 is not set\n")
     options = build.find_kernel().options()
     assert options == {"CONFIG_NFS_V4"}
-    assert lacks(load_topology("web-nfs-heartbeat"), options) == "NFS 4.2 (CONFIG_NFS_V4_2)"
-    assert lacks(load_topology("ha-nfs"), options)
-    assert not lacks(load_topology("web-nfs-heartbeat"), options | {"CONFIG_NFS_V4_2"})
-    assert not lacks(load_topology("web-iscsi"), frozenset())
+    assert missing_kernel_feature(load_topology("web-nfs-heartbeat"), options) == "NFS 4.2 (CONFIG_NFS_V4_2)"
+    assert missing_kernel_feature(load_topology("ha-nfs"), options)
+    assert not missing_kernel_feature(load_topology("web-nfs-heartbeat"), options | {"CONFIG_NFS_V4_2"})
+    assert not missing_kernel_feature(load_topology("web-iscsi"), frozenset())

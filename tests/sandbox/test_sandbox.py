@@ -15,7 +15,7 @@ from fenceline.core.paths import remove_folder
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.host import sandbox as module
 from fenceline.host.sandbox import SANDBOX_ID, Sandbox, program_pid
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.observe.log import EventLog
 from tests.clocks import PATIENCE, eventually
 from tests.sandbox.conftest import SECRET

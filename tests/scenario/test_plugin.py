@@ -503,7 +503,7 @@ def test_a_fault_that_the_host_can_not_inject_is_refused_before_a_cluster_is_bui
             Given the topology "web-iscsi" is up and "web" is answering
     """
     plain = CONFTEST + """
-from fenceline.host.info import Host
+from fenceline.machines.doctor.host_info import Host
 Host.which = lambda self, program: None
 """
     done = session(tmp_path, feature, conftest=plain)

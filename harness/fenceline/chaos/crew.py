@@ -15,7 +15,7 @@ from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.interrupts import uninterrupted
-from fenceline.machines.process import signal_child, signal_group
+from fenceline.host.process import signal_child, signal_group
 from fenceline.observe.host import waited_ns, waited_s
 
 #: A worker that was asked to end is given so long (s) to take its cluster down.

@@ -27,7 +27,7 @@ from fenceline.chaos.worker_answer import failure, receive
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.trust import PERMISSIONS
-from fenceline.machines.process import signal_child, signal_own_group
+from fenceline.host.process import signal_child, signal_own_group
 from fenceline.report.untrusted import printable
 
 #: ``fenceline worker`` in the place of a scheduler: orders come by the standard input.

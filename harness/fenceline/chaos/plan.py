@@ -60,8 +60,8 @@ class Plan(Strict):
     @classmethod
     def _is_there(cls, told: str | dict[str, int]) -> str | dict[str, int]:
         for name in [told] if isinstance(told, str) else told:
-            if name not in drivers.names():
-                raise ValueError(f"no driver {name!r}: there are {', '.join(drivers.names())}")
+            if name not in drivers.driver_names():
+                raise ValueError(f"no driver {name!r}: there are {', '.join(drivers.driver_names())}")
         return told
 
     @property

@@ -34,7 +34,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.trust import PERMISSIONS
 from fenceline.core.wait import Deadline
-from fenceline.machines.process import signal_child
+from fenceline.host.process import signal_child
 from fenceline.report.untrusted import import_allure_results, printable
 from fenceline.scenario.featurefile import FeatureFile
 from fenceline.scenario.shown import FIGURES

@@ -22,7 +22,7 @@ from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.core.progress import Progress
-from fenceline.machines.drivers import needs_network, provide_kernel
+from fenceline.machines.drivers import needs_network, ensure_driver_kernel
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
@@ -88,7 +88,7 @@ def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str
     Raises:
         HostError: it can't be.
     """
-    provide_kernel(driver, None, Progress())
+    ensure_driver_kernel(driver, None, Progress())
     return sys.executable, "-m", "fenceline.chaos.worker", driver, str(history), *([_REUSE] if reuse else [])
 
 
@@ -101,7 +101,7 @@ def main(argv: list[str] | None = None) -> int:
     driver, history, *reuse = argv or sys.argv[1:]
     try:
         if argv is None and needs_network(driver):
-            rootless.again(sys.orig_argv)  # as the campaign, it may be an ordinary user's
+            rootless.reexec_if_unprivileged(sys.orig_argv)  # as the campaign, it may be an ordinary user's
     except HostError as error:
         print(f"fenceline: {error.message}", file=sys.stderr)
         return error.status

@@ -83,7 +83,7 @@ def _as_root_of_its_own(args: argparse.Namespace) -> None:
     from fenceline.machines.drivers import needs_network
 
     if needs_network(getattr(args, "driver", None)):
-        rootless.again(sys.orig_argv, network=getattr(args, "asks_the_network", False))
+        rootless.reexec_if_unprivileged(sys.orig_argv, network=getattr(args, "asks_the_network", False))
 
 
 def _explain(error: Exception) -> tuple[str, int]:

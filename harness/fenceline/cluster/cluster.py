@@ -29,7 +29,7 @@ from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
 from fenceline.guest.ssh import Session
 from fenceline.host.sandbox import require_sandbox
-from fenceline.machines.drivers import make_driver, make_fabric, needs_network, provide_kernel
+from fenceline.machines.drivers import make_driver, make_fabric, needs_network, ensure_driver_kernel
 from fenceline.machines.imagestore import held
 from fenceline.machines.protocol import DriverContext, Machine, Power
 from fenceline.model.topology import Topology
@@ -112,7 +112,7 @@ class Cluster:
         for image in self.guests.all_images():
             self._undo.enter_context(held(image))
         self.guests.check(topology, self.options.driver)
-        provide_kernel(self.options.driver, self.options.uri, self.progress)
+        ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
         image = next((one for one in (*images, *self.guests.all_images()) if not one.boots_itself), images[0])
         self.journal = open_journal(self.identity, self._undo)
@@ -164,7 +164,7 @@ class Cluster:
         for spec in plan.specs():
             machine = self.machines[spec.name] = self.driver.create(spec)
             if (slowness := self.topology.nodes[spec.name].slowness) != 1:
-                machine.slow(slowness)
+                machine.slow_down(slowness)
 
     # -- power ---------------------------------------------------------------------------------------------
 

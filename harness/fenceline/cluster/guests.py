@@ -9,7 +9,7 @@ from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.daemons.tables import has_database
 from fenceline.machines.image import GuestImage, ensure_image
-from fenceline.machines.kinds import DRIVERS, BootsDisks, BootsOwnKernel, kinds_that
+from fenceline.machines.kinds import DRIVERS, BootsDisks, BootsOwnKernel, kinds_with
 from fenceline.machines.rootfs import deb_files
 from fenceline.model.guest import Guest
 from fenceline.model.topology import Topology
@@ -43,7 +43,7 @@ class Guests:
         """Raises ClusterError if machines of ``driver`` can't be made of these."""
         own = [node for node, image in self.images.items() if image.boots_itself]
         if own and not isinstance(DRIVERS.find(driver), BootsDisks):
-            able = " or ".join(f"--driver={name}" for name in kinds_that(BootsDisks))
+            able = " or ".join(f"--driver={name}" for name in kinds_with(BootsDisks))
             raise ClusterError(f"{own[0]} has a disk of its own (guest.image), which boots with {able} only")
         if own and has_database(topology):
             raise ClusterError(f"{own[0]} has a disk of its own (guest.image): a database's tables are made in our "

@@ -9,7 +9,7 @@ from fenceline.core.errors import ClusterError, Timeout
 from fenceline.core.wait import Deadline
 from fenceline.judge.exemptions.host_load import host_delay_s
 from fenceline.judge.timeline.cluster_status import FAILED_ACTION
-from fenceline.machines.console import file_end
+from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import Power
 
 
@@ -101,7 +101,7 @@ class Waits:
                 raise ClusterError(
                     f"{cluster.topology.name} was not whole after {deadline.elapsed_s:.1f} s: {'; '.join(found)}"
                     + self._too_busy(deadline),
-                    file_end(cluster.consoles / f"{worst}.log", "console"))
+                    last_lines(cluster.consoles / f"{worst}.log", "console"))
             cluster.clock.sleep(0.2)
 
     def _has_lost_a_machine(self) -> bool:

@@ -155,7 +155,7 @@ class BadSectors(_Disk):
         Says("<count:count> sectors of the disk behind the LUN <lun> are bad, from sector <first:count> on"),)
 
     def _spoil(self, cluster: Site, sectors: range) -> None:
-        cluster.machine(cluster.topology.storage.iscsi.target).spoil(lun_number(cluster, self.lun), sectors)
+        cluster.machine(cluster.topology.storage.iscsi.target).fail_sectors(lun_number(cluster, self.lun), sectors)
 
     def inject(self, cluster: Site) -> None:
         self._spoil(cluster, range(self.first, self.first + self.count))

@@ -46,7 +46,7 @@ class CpuSlow(NodeFault):
         return damage.slow(topology, self.node, self.times)
 
     def inject(self, cluster: Site) -> None:
-        cluster.machine(self.node).slow(self.times)
+        cluster.machine(self.node).slow_down(self.times)
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
         """By what the same calls take longer than on a machine that no fault has hit, if there is one. A node that is
@@ -75,7 +75,7 @@ class CpuSlow(NodeFault):
         return float(_TAKES.search(said)[1]) / (2 * count), cluster.clock.now() - begun  # reads and writes
 
     def heal(self, cluster: Site) -> None:
-        cluster.machine(self.node).slow(cluster.topology.nodes[self.node].slowness)
+        cluster.machine(self.node).slow_down(cluster.topology.nodes[self.node].slowness)
 
 
 @fault
@@ -91,7 +91,7 @@ class PowerOffTorn(PowerOff):
         Says("the power of <node> is cut with <percent:number> % of its disks' caches written"),)
 
     def inject(self, cluster: Site) -> None:
-        cluster.machine(self.node).tear(self.percent / 100)
+        cluster.machine(self.node).tear_writes(self.percent / 100)
 
     def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
         told = super().confirm(cluster, since_ns)

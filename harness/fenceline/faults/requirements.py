@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 from fenceline.faults.base import FAULTS
 from fenceline.faults.fitting import needs_of_place
-from fenceline.host.info import Host
+from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.image import GuestImage
 
 #: How a program that is missing is had.
@@ -30,7 +30,7 @@ class Place:
     known, as there is no image yet."""
 
     driver: str
-    host: Host
+    host: HostInfo
     guest_modules: frozenset[str] | None
 
     def lack(self, requirement: str) -> str | None:
@@ -45,7 +45,7 @@ class Place:
         if kind != ["guest", "module"] and not driver.has_bridges:
             return None
         if requirement == "panic":
-            return self._program(driver.panics_by) if driver.panics_by else None
+            return self._program(driver.panic_program) if driver.panic_program else None
         if requirement == "netem":
             if self.host.has_module("sch_netem") or self._has_in_guest("sch_netem"):
                 return None
@@ -65,11 +65,11 @@ class Place:
                                                       f"module {name}: try another --driver")
 
 
-def place(driver: str, uri: str | None = None, host: Host | None = None) -> Place:
+def place(driver: str, uri: str | None = None, host: HostInfo | None = None) -> Place:
     """This host with ``driver`` ("auto" too)."""
-    from fenceline.machines.drivers import resolved_name
-    host = host or Host()
-    image, name = host.image(), resolved_name(driver, uri)
+    from fenceline.machines.drivers import resolve_driver_name
+    host = host or HostInfo()
+    image, name = host.image(), resolve_driver_name(driver, uri)
     return Place(name, host, guest_modules(image, name) if image else None)
 
 

@@ -1,9 +1,8 @@
-"""Running as an ordinary user, or as root of a container that gives it no rights: the whole program once more, as root
-of a user namespace of its own.
+"""Rootless mode: the program executes itself again as root of a new user namespace.
 
-There it may make network namespaces, bridges, taps and rules, and mounts that nobody else sees; to everybody else its
-processes are the user's. What needs the host's root is left: to go before other processes (the observers don't), and a
-private libvirtd.
+This serves ordinary users, and root of an unprivileged container. Inside the namespace the program can create network
+namespaces, bridges, taps, firewall rules and private mounts; from outside, its processes still belong to the user. Two
+features need real root and are unavailable: a raised priority for the observers, and a private libvirtd.
 """
 
 from __future__ import annotations
@@ -19,15 +18,15 @@ from collections.abc import Mapping, Sequence
 from fenceline.core.errors import HostError
 from fenceline.core.places import search_path
 
-#: Says to the program that it is the second one, and who asked.
-INSIDE = "FENCELINE_ROOTLESS"
-#: What Docker's and Podman's containers need, where they are not to be privileged.
-CONTAINER = ("--device /dev/net/tun --security-opt seccomp=unconfined --security-opt apparmor=unconfined "
+#: The environment variable that marks the re-executed program.
+INSIDE_VARIABLE = "FENCELINE_ROOTLESS"
+#: The options that an unprivileged Docker or Podman container needs.
+CONTAINER_OPTIONS = ("--device /dev/net/tun --security-opt seccomp=unconfined --security-opt apparmor=unconfined "
              "--security-opt systempaths=unconfined")
-#: Bits of linux/capability.h.
-_NEEDED = {"CAP_NET_ADMIN": 12, "CAP_SYS_ADMIN": 21}
-#: /run as it was, but with a /run/netns that is ours: `ip netns` keeps its names there. $@ is the program.
-_OWN_RUN = """\
+#: Bit numbers from linux/capability.h.
+_NEEDED_CAPABILITIES = {"CAP_NET_ADMIN": 12, "CAP_SYS_ADMIN": 21}
+#: Keeps the contents of /run, but with a private /run/netns, where `ip netns` stores its names. $@ is the program.
+_PRIVATE_NETNS_SCRIPT = """\
 set -e
 if [ -d /run/netns ]; then
     mount -t tmpfs -o mode=755 tmpfs /run/netns
@@ -62,89 +61,97 @@ exec nsenter --target {pid} --user --mount --net --preserve-credentials --wdns="
 
 
 def capabilities() -> int:
-    """What this program may do (capabilities(7)), as a bit mask."""
+    """Return the effective capabilities of this process (capabilities(7)) as a bit mask."""
     with open("/proc/self/status") as status:
         return next(int(line.split()[1], 16) for line in status if line.startswith("CapEff:"))
 
 
-def lacking_capabilities(mask: int) -> list[str]:
-    """Which of the capabilities that the making of networks takes are not in ``mask``."""
-    return [name for name, bit in _NEEDED.items() if not mask >> bit & 1]
+def missing_capabilities(mask: int) -> list[str]:
+    """Return the names of the capabilities that creating networks requires and that ``mask`` lacks."""
+    return [name for name, bit in _NEEDED_CAPABILITIES.items() if not mask >> bit & 1]
 
 
 def is_root() -> bool:
-    """Whether this program may make networks as it is: root of a container often may not."""
-    return os.geteuid() == 0 and not lacking_capabilities(capabilities())
+    """Return whether this process is root and can create networks. Root of a container often cannot."""
+    return os.geteuid() == 0 and not missing_capabilities(capabilities())
 
 
 def is_inside() -> bool:
-    """Whether this program is root of a user namespace of its own only."""
-    return bool(os.environ.get(INSIDE)) and os.geteuid() == 0
+    """Return whether this process runs in rootless mode, as root of its own user namespace."""
+    return bool(os.environ.get(INSIDE_VARIABLE)) and os.geteuid() == 0
 
 
 def has_no_network() -> bool:
-    """Whether this program has left the host's network, to make ones of its own."""
+    """Return whether this process runs in rootless mode and has left the host's network namespace."""
     return is_inside() and [name for _, name in socket.if_nameindex()] in ([], ["lo"])
 
 
-def hindrances() -> list[str]:
-    """Why this host does not let an ordinary user do it, each with the way out; empty if it does."""
-    found = []
-    for path, wrong, fix in (
+def obstacles() -> list[str]:
+    """Return the reasons why this host does not support rootless mode, each with its remedy."""
+    problems = []
+    for path, blocking_value, fix in (
             ("/proc/sys/user/max_user_namespaces", "0", "sysctl user.max_user_namespaces=10000"),
             ("/proc/sys/kernel/unprivileged_userns_clone", "0", "sysctl kernel.unprivileged_userns_clone=1"),
             ("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", "1",
              "sysctl kernel.apparmor_restrict_unprivileged_userns=0")):
         try:
-            with open(path) as text:
-                if text.read().strip() == wrong:
-                    found.append(f"no user namespaces for ordinary users ({fix})")
+            with open(path) as file:
+                if file.read().strip() == blocking_value:
+                    problems.append(f"no user namespaces for ordinary users ({fix})")
         except OSError:
             continue
     if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
-        found.append("/dev/net/tun can't be opened (chmod 666 /dev/net/tun, as udev has it)")
-    if not found and subprocess.run(command(["true"]), capture_output=True, check=False).returncode:
-        found.append(f"the kernel refuses a user namespace with mounts of its own (in a container: {CONTAINER})")
-    return found
+        problems.append("/dev/net/tun can't be opened (chmod 666 /dev/net/tun, which is udev's default)")
+    if not problems and subprocess.run(in_user_namespace(["true"]), capture_output=True, check=False).returncode:
+        problems.append(f"the kernel refuses a user namespace with private mounts (in a container: {CONTAINER_OPTIONS})")
+    return problems
 
 
-def has_many_ids() -> bool:
-    """Whether the user may have more than one user id inside: what building an image and a database's disk takes."""
+def has_subordinate_ids() -> bool:
+    """Return whether the user has subordinate user ids, which building an image or a database disk requires."""
     try:
-        with open("/etc/subuid") as text:
+        with open("/etc/subuid") as file:
             return shutil.which("newuidmap") is not None and any(
-                line.partition(":")[0] in (getpass.getuser(), str(os.getuid())) for line in text)
+                line.partition(":")[0] in (getpass.getuser(), str(os.getuid())) for line in file)
     except OSError:
         return False
 
 
-def command(program: Sequence[str], network: bool = False) -> list[str]:
-    """``program`` so that it runs as root of a user namespace of its own, with the host's ``network`` or without: only
-    who has left that can go from one network namespace to another and back."""
-    more = [*(["--map-auto"] if has_many_ids() else []), *([] if network else ["--net"])]
-    return ["unshare", "--user", "--map-root-user", *more, "--mount", "--propagation", "private",
-            "sh", "-c", _OWN_RUN, "fenceline", *program]
+def in_user_namespace(program: Sequence[str], network: bool = False) -> list[str]:
+    """Return the command line that runs ``program`` as root of a new user namespace.
+
+    With ``network`` the program keeps the host's network. It must give that up if it is to enter other network
+    namespaces and return from them.
+    """
+    options = [*(["--map-auto"] if has_subordinate_ids() else []), *([] if network else ["--net"])]
+    return ["unshare", "--user", "--map-root-user", *options, "--mount", "--propagation", "private",
+            "sh", "-c", _PRIVATE_NETNS_SCRIPT, "fenceline", *program]
 
 
-def again(program: Sequence[str], network: bool = False, environment: Mapping[str, str] = os.environ) -> None:
-    """Where this program is not ``is_root``: becomes ``program`` as root of a user namespace, with the host's
-    ``network`` or without. Root goes on as it is.
+def reexec_if_unprivileged(program: Sequence[str], network: bool = False, environment: Mapping[str, str] = os.environ) -> None:
+    """Replace this process with ``program`` in rootless mode, unless it already has root's privileges.
+
+    Args:
+        program: The command line to execute.
+        network: Whether the program keeps the host's network.
+        environment: Its environment variables.
 
     Raises:
-        HostError: the host does not allow that; says what would.
+        HostError: If the host does not support rootless mode. The message gives the remedies.
     """
     if is_root():
         return
-    if lacking := hindrances():
-        raise HostError("a cluster's network needs root, or user namespaces that this host does not give: run as root "
-                        f"(sudo), or mend: {'; '.join(lacking)}")
+    if problems := obstacles():
+        raise HostError(f"a cluster's network needs root or user namespaces, which this host does not provide: run as root (sudo), or fix: {'; '.join(problems)}")
     sys.stdout.flush()
     sys.stderr.flush()
-    words = command(program, network)
-    os.execvpe(words[0], words, {**environment, INSIDE: "1", "PATH": search_path(environment)})
+    arguments = in_user_namespace(program, network)
+    os.execvpe(arguments[0], arguments, {**environment, INSIDE_VARIABLE: "1", "PATH": search_path(environment)})
 
 
-def enter_script(words: Sequence[str]) -> str:
-    """A script that runs a command behind ``words``, which are for our own namespaces: for whoever is in them and, if
-    they are not the host's, for whoever is not, as long as this process lives."""
-    return (_ENTER_FROM_OUTSIDE if is_inside() else _ENTER).format(pid=os.getpid(), words=" ".join(words))
+def enter_script(prefix: Sequence[str]) -> str:
+    """Return a shell script that runs its arguments after the command ``prefix``, in this process's namespaces.
+
+    In rootless mode the script also works from outside the user namespace, for as long as this process lives.
+    """
+    return (_ENTER_FROM_OUTSIDE if is_inside() else _ENTER).format(pid=os.getpid(), words=" ".join(prefix))

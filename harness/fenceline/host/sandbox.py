@@ -23,7 +23,7 @@ from fenceline.core.errors import HostError
 from fenceline.core.places import search_path
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.host import rootless
-from fenceline.machines import process
+from fenceline.host import process
 
 #: The user and group id of root's sandboxes. Debian Policy 9.2.2 reserves it, so no account or service has it.
 SANDBOX_ID = 65533
@@ -41,10 +41,10 @@ _DEVICES = tuple(Path("/dev", name) for name in ("null", "zero", "full", "random
 _LINKS = {"/dev/fd": "/proc/self/fd", "/dev/stdin": "fd/0", "/dev/stdout": "fd/1", "/dev/stderr": "fd/2"}
 #: The range that systemd sets aside for the files of foreign operating system images (systemd.io/UIDS-GIDS).
 _FOREIGN_IDS_START = 0x7FFE0000
-_IDS_OF_A_SYSTEM = 65535  # 0 to nobody
+_IDS_PER_SYSTEM = 65535  # 0 to nobody
 _START_TIMEOUT_S = 60
 #: Without the sandbox, an image build still must not leave mounts or daemons behind.
-_OWN_MOUNTS_AND_PIDS = ("setpriv", "--pdeathsig", "KILL", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc")
+_PRIVATE_MOUNTS_AND_PIDS = ("setpriv", "--pdeathsig", "KILL", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc")
 #: System calls by their numbers on x86-64 (asm/unistd_64.h). Keyrings have no namespace: they would show the user's.
 _KEYRING_CALLS = {"add_key": 248, "request_key": 249, "keyctl": 250}
 _GROUP_CALLS = {"setpgid": 109, "setsid": 112}
@@ -107,7 +107,7 @@ class Sandbox:
         require_sandbox()
         options = {"stdin": subprocess.DEVNULL, "start_new_session": "process_group" not in options, **options}
         if NO_SANDBOX.is_given:
-            return subprocess.Popen([*prefix, *(_OWN_MOUNTS_AND_PIDS if self.acts_as_root else ()), *command],
+            return subprocess.Popen([*prefix, *(_PRIVATE_MOUNTS_AND_PIDS if self.acts_as_root else ()), *command],
                                     cwd=self.workdir, env={"PATH": search_path(), **self.environment}, **options)
         with contextlib.ExitStack() as descriptors:
             seccomp = descriptors.enter_context(_seccomp_filter(self.keeps_group))
@@ -179,9 +179,9 @@ class Sandbox:
         mounts += [(path, ["--dev-bind", str(path)]) for path in (*_DEVICES, *self.devices)]
         mounts += [(path, ["--ro-bind", str(path)]) for path in (*self.readable, *self.cached)]
         mounts += [(path, ["--bind", str(path)]) for path in self.writable]
-        for path, how in sorted(mounts, key=lambda mount: mount[0].parts):
+        for path, mount_options in sorted(mounts, key=lambda mount: mount[0].parts):
             # bubblewrap would create the parent folders for root alone
-            arguments += ["--dir", str(path.parent), *how, str(path)]
+            arguments += ["--dir", str(path.parent), *mount_options, str(path)]
         self._grant_access()
         return [*arguments, "--remount-ro", "/", "--remount-ro", "/dev"]
 
@@ -255,7 +255,7 @@ def sandbox_problem() -> str:
         return str(error)
     if trial.returncode:
         return (f"{trial.stderr.strip() or f'exit status {trial.returncode}'} (it needs user namespaces and bubblewrap "
-                f"0.8 or newer; in a container: --privileged, or {rootless.CONTAINER})")
+                f"0.8 or newer; in a container: --privileged, or {rootless.CONTAINER_OPTIONS})")
     return ""
 
 
@@ -276,11 +276,11 @@ def _first_foreign_id() -> int:
 
 def _make_readable(path: Path) -> None:
     """Do ``chmod -R a+rX``: the cache may have been filled under a strict umask."""
-    mode = path.lstat().st_mode
-    wanted = mode | 0o444 | (0o111 if mode & 0o100 else 0)
-    if wanted != mode:
-        path.chmod(wanted)
-    if stat.S_ISDIR(mode):
+    mode_bits = path.lstat().st_mode
+    readable_mode = mode_bits | 0o444 | (0o111 if mode_bits & 0o100 else 0)
+    if readable_mode != mode_bits:
+        path.chmod(readable_mode)
+    if stat.S_ISDIR(mode_bits):
         for entry in path.iterdir():
             _make_readable(entry)
 
@@ -301,10 +301,10 @@ def _user_namespace() -> Iterator[int]:
         holder.stdout.readline()
         try:
             for name in ("uid_map", "gid_map"):
-                Path(f"/proc/{holder.pid}/{name}").write_text(f"0 {_first_foreign_id()} {_IDS_OF_A_SYSTEM}\n")
+                Path(f"/proc/{holder.pid}/{name}").write_text(f"0 {_first_foreign_id()} {_IDS_PER_SYSTEM}\n")
             descriptor = os.open(f"/proc/{holder.pid}/ns/user", os.O_RDONLY | os.O_CLOEXEC)
         except OSError as error:
-            raise HostError(f"the sandbox needs {_IDS_OF_A_SYSTEM} spare user ids, and cannot map them: "
+            raise HostError(f"the sandbox needs {_IDS_PER_SYSTEM} spare user ids, and cannot map them: "
                             f"{error.strerror}; see /etc/subuid") from error
     try:
         yield descriptor

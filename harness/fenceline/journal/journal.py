@@ -1,8 +1,8 @@
-"""The journal: what must be undone, on disk before it is done.
+"""The undo journal: each undo action is written to disk before the change that it reverses.
 
-One append-only JSON-lines file per cluster in the state folder. A ``do`` line carries what undoes it; a
-``done`` line says that it has been undone. The process that owns a journal holds a lock on it for as long as it
-lives, so that ``reap`` can tell a dead run from a living one without trusting a pid.
+Each cluster has one append-only JSON-lines file in the state folder. A ``do`` line holds an undo action; a ``done``
+line records that the action has run. The owner of a journal keeps it locked for its whole life, so the reaper can
+distinguish a dead run from a live one without trusting a pid.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ from fenceline.core.errors import HostError
 
 
 def state_dir() -> Path:
-    """Where journals are: $FENCELINE_STATE, else $XDG_STATE_HOME/fenceline, else ~/.local/state/fenceline."""
-    if chosen := os.environ.get("FENCELINE_STATE"):
-        return Path(chosen)
+    """Return the folder for journals: $FENCELINE_STATE, $XDG_STATE_HOME/fenceline or ~/.local/state/fenceline."""
+    if configured := os.environ.get("FENCELINE_STATE"):
+        return Path(configured)
     base = os.environ.get("XDG_STATE_HOME")
     return (Path(base) if base else Path.home() / ".local/state") / "fenceline"
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One thing to undo: ``kind`` selects the function in ``fenceline.journal.reap`` that gets ``undo``."""
+    """One undo action. ``kind`` selects the function in ``fenceline.journal.reap``; ``undo`` holds its arguments."""
 
     id: int
     kind: str
@@ -39,52 +39,57 @@ class Entry:
 
 
 class Journal:
-    """The journal of a living cluster. Thread-safe.
+    """The journal of a running cluster. Thread-safe.
 
     Raises:
-        HostError: the state folder can't be written.
+        HostError: If the state folder cannot be written.
     """
 
     def __init__(self, path: Path) -> None:
         self.path = path
         self._lock = threading.Lock()
-        self._next = 0
-        #: The entries that were undone, also those that the file had no space to record.
+        self._last_id = 0
+        #: Ids of the entries that were undone, including those that a full disk kept from being recorded.
         self.undone: set[int] = set()
         self._is_torn = False  # the last line on disk was cut short
         try:
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-            self._fd = _locked(path)
+            self._fd = _open_locked(path)
             folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
             try:
                 os.fsync(folder)
             finally:
                 os.close(folder)
         except OSError as error:
-            raise HostError(f"{path}: can't keep the journal: {error.strerror}; "
-                            "free space there or set FENCELINE_STATE to a folder that can be written") from error
+            raise HostError(f"{path}: can't open the journal: {error.strerror}; free space there or set FENCELINE_STATE to a writable folder") from error
 
     @property
-    def lock(self) -> int:
-        """The descriptor that holds the lock. A program that inherits it keeps the run from being taken for dead until
-        it has ended: so nothing is made behind the reaper's back."""
+    def lock_fd(self) -> int:
+        """The descriptor that holds the lock.
+
+        A child that inherits it keeps the run alive in the reaper's view, so the child cannot create anything after the
+        reaper has cleaned up.
+        """
         return self._fd
 
     def begin(self, kind: str, **undo: Any) -> int:
-        """Writes down what undoes the step that follows; on disk when this returns. Returns the entry's id."""
+        """Record the undo action for the next step, flush it to disk, and return the entry's id."""
         with self._lock:
-            self._next += 1
-            self._write({"op": "do", "id": self._next, "kind": kind, "undo": undo})
-            return self._next
+            self._last_id += 1
+            self._write({"op": "do", "id": self._last_id, "kind": kind, "undo": undo})
+            return self._last_id
 
     def done(self, entry: int) -> None:
-        """The entry has been undone. A full disk must not stop a teardown, and undoing an entry twice is harmless."""
+        """Record that an entry has been undone.
+
+        Write errors are ignored: a full disk must not stop a teardown, and undoing an entry twice is harmless.
+        """
         with self._lock, contextlib.suppress(HostError):
             self.undone.add(entry)
             self._write({"op": "done", "id": entry})
 
     def close(self, remove: bool) -> None:
-        """Gives the lock up; ``remove`` when everything was undone."""
+        """Release the lock. Pass ``remove`` to delete the file once everything has been undone."""
         with self._lock:
             if self._fd < 0:
                 return
@@ -96,7 +101,7 @@ class Journal:
     def _write(self, line: dict[str, Any]) -> None:
         raw = (json.dumps(line, separators=(",", ":")) + "\n").encode()
         if self._is_torn:
-            raw = b"\n" + raw  # a line of its own, or it would be lost with the torn one
+            raw = b"\n" + raw  # start a new line, or this entry would be lost with the torn one
         try:
             if os.write(self._fd, raw) != len(raw):
                 self._is_torn = True
@@ -107,19 +112,19 @@ class Journal:
             raise HostError(f"{self.path}: can't write the journal: {error.strerror}") from error
 
 
-def _locked(path: Path) -> int:
-    """A descriptor of the journal ``path``, made if need be, with its lock."""
-    # a reaper that comes between the two calls takes the new file for a dead run's: it holds the lock for a moment,
-    # and removes the file
-    for left in reversed(range(20)):
-        # O_APPEND: a reaper may add its own lines after our death
+def _open_locked(path: Path) -> int:
+    """Open or create the journal at ``path``, lock it, and return the descriptor."""
+    # A reaper that runs between open and flock mistakes the new file for a dead run's journal. It holds the lock
+    # briefly and removes the file, so retry.
+    for retries_left in reversed(range(20)):
+        # O_APPEND: a reaper may append its own lines after this process has died
         fd = os.open(path, os.O_CREAT | os.O_RDWR | os.O_APPEND | os.O_CLOEXEC, 0o600)
         try:
             fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
             if path.stat().st_ino == os.fstat(fd).st_ino:
                 return fd
         except (BlockingIOError, FileNotFoundError):
-            if not left:
+            if not retries_left:
                 os.close(fd)
                 raise
             HOST_CLOCK.sleep(0.01)
@@ -128,16 +133,18 @@ def _locked(path: Path) -> int:
 
 
 def open_entries(path: Path) -> list[Entry]:
-    """What the journal at ``path`` has not undone, newest first. A last line cut short by a crash is left out:
-    its step never began."""
+    """Return the entries of the journal at ``path`` that have not been undone, newest first.
+
+    A line truncated by a crash is skipped, because its step never began.
+    """
     entries: dict[int, Entry] = {}
     for line in path.read_text(errors="replace").splitlines():
         try:
-            raw = json.loads(line)
+            record = json.loads(line)
         except ValueError:
             continue
-        if raw["op"] == "do":
-            entries[raw["id"]] = Entry(raw["id"], raw["kind"], raw["undo"])
+        if record["op"] == "do":
+            entries[record["id"]] = Entry(record["id"], record["kind"], record["undo"])
         else:
-            entries.pop(raw["id"], None)
+            entries.pop(record["id"], None)
     return sorted(entries.values(), key=lambda entry: -entry.id)

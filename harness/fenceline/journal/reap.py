@@ -1,4 +1,4 @@
-"""Removes what a run left behind that could not clean up after itself, from its journal alone."""
+"""Cleans up after runs that died, using only their journals."""
 
 from __future__ import annotations
 
@@ -14,16 +14,22 @@ from fenceline.core import lock
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.paths import remove_folder
 from fenceline.journal.journal import Entry, open_entries, state_dir
-from fenceline.machines import process
-from fenceline.machines.kinds import LeavesThings, kinds_that
-from fenceline.machines.namespace import namespace_pids, remove_namespace
+from fenceline.host import process
+from fenceline.machines.kinds import HasUndoActions, kinds_with
+from fenceline.host.namespace import namespace_pids, remove_namespace
 
 _NAMESPACE = re.compile(r"fl-[0-9a-f]{8}")
 
 
 @dataclass(frozen=True)
-class Reaped:
-    """What came of one journal: ``undone`` things removed, ``problems`` those that could not be."""
+class ReapResult:
+    """The result of reaping one journal.
+
+    Attributes:
+        alive: Whether the journal's run is still running. Nothing was removed in that case.
+        undone: Descriptions of the removed items.
+        problems: Descriptions of the items that could not be removed.
+    """
 
     journal: Path
     alive: bool
@@ -31,16 +37,15 @@ class Reaped:
     problems: tuple[str, ...] = ()
 
 
-def reap(folder: Path | None = None) -> list[Reaped]:
-    """Undoes every journal in ``folder`` whose run is dead; leaves those of living runs alone. Safe to repeat and
-    to run beside others."""
+def reap(folder: Path | None = None) -> list[ReapResult]:
+    """Undo the journals of all dead runs in ``folder``. Safe to repeat and to run concurrently."""
     base = folder or state_dir() / "journal"
-    return [reap_one(path) for path in sorted(base.glob("*.jsonl"))] if base.is_dir() else []
+    return [reap_journal(path) for path in sorted(base.glob("*.jsonl"))] if base.is_dir() else []
 
 
 @contextmanager
-def _owned(path: Path):
-    """True while we hold the lock of the journal ``path``: then its run is dead."""
+def _try_lock(path: Path):
+    """Try to lock the journal at ``path``, and yield whether that worked, which means that its run is dead."""
     fd = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
         yield lock.try_lock(fd)
@@ -48,12 +53,12 @@ def _owned(path: Path):
         os.close(fd)
 
 
-def reap_one(path: Path) -> Reaped:
-    """Undoes the journal at ``path`` if its run is dead."""
+def reap_journal(path: Path) -> ReapResult:
+    """Undo the journal at ``path`` if its run is dead."""
     try:
-        with _owned(path) as dead:
-            if not dead:
-                return Reaped(path, alive=True)
+        with _try_lock(path) as is_dead:
+            if not is_dead:
+                return ReapResult(path, alive=True)
             undone, problems = [], []
             for entry in open_entries(path):
                 try:
@@ -64,16 +69,16 @@ def reap_one(path: Path) -> Reaped:
                     problems.append(f"{entry.kind}: {error}")
             if not problems:
                 path.unlink(missing_ok=True)
-            return Reaped(path, False, tuple(filter(None, undone)), tuple(problems))
+            return ReapResult(path, False, tuple(filter(None, undone)), tuple(problems))
     except FileNotFoundError:
-        return Reaped(path, alive=False)  # another reaper was faster
+        return ReapResult(path, alive=False)  # another reaper was faster
 
 
 def _undo_process(entry: Entry) -> str:
     pid, started = entry.undo["pid"], entry.undo["start_time"]
     if not entry.undo.get("group"):
         return f"process {pid}" if process.kill(pid, started) else ""
-    # the leader may be gone and its group not; who leads a group of that number now is a stranger
+    # The group may outlive its leader. If another process now has the leader's pid, the group is not ours.
     killed = process.kill_all(lambda: process.group_members(pid)
                               if process.start_time(pid) in (None, started) else [])
     return f"process {pid}" if pid in killed else ""
@@ -83,7 +88,7 @@ def _undo_netns(entry: Entry) -> str:
     name = entry.undo["name"]
     if not _NAMESPACE.fullmatch(name):
         raise HostError(f"refused: {name!r} is not a namespace of a run")
-    # a machine whose run was killed between starting it and writing down its pid is in no journal, but it is in here
+    # A run may be killed after it starts a machine and before it records the pid. The namespace still finds it.
     process.kill_all(lambda: namespace_pids(name))
     remove_namespace(name)
     return f"namespace {name}"
@@ -91,7 +96,7 @@ def _undo_netns(entry: Entry) -> str:
 
 def _undo_folder(entry: Entry) -> str:
     path = Path(entry.undo["path"])
-    # only what is named after a run, or lies in such a folder
+    # Remove only a folder that is named after a run, or lies inside one.
     if not any(_NAMESPACE.fullmatch(part) for part in path.parts) or ".." in path.parts:
         raise HostError(f"refused: {path} is not a folder of a run (below {tempfile.gettempdir()}/fl-...)")
     if path.exists():
@@ -103,7 +108,7 @@ def _undo_folder(entry: Entry) -> str:
 
 
 def _undo_fault(entry: Entry) -> str:
-    # every fault is in a machine or in the fabric, and both have gone by now: newest first
+    # A fault exists only inside a machine or the fabric, and goes away with them.
     return f"fault {entry.undo['name']} (with its machines)"
 
 
@@ -113,8 +118,8 @@ _UNDO: dict[str, Callable[[Entry], str]] = {
 
 
 def _undo(entry: Entry) -> str:
-    """Raises KeyError: nobody knows what it is."""
+    """Run one undo action and return its description. Raise KeyError if its kind is unknown."""
     if entry.kind in _UNDO:
         return _UNDO[entry.kind](entry)
-    its = {name: kind for kind in kinds_that(LeavesThings).values() for name in kind.entries}
-    return its[entry.kind].remove(entry.undo)
+    drivers_by_entry_kind = {name: kind for kind in kinds_with(HasUndoActions).values() for name in kind.entry_kinds}
+    return drivers_by_entry_kind[entry.kind].remove(entry.undo)

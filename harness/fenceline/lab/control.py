@@ -24,7 +24,7 @@ from fenceline.core import lock
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, FencelineError, HostError
 from fenceline.journal.journal import state_dir
-from fenceline.machines.process import send
+from fenceline.host.process import send
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9-]{0,30}")
 #: Bytes that a request or a reply may have: a status is a few kilobytes.

@@ -18,7 +18,7 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError, FencelineError
 from fenceline.lab.control import Standing, find
-from fenceline.machines.process import send, signal_child
+from fenceline.host.process import send, signal_child
 
 SUPERVISOR = (sys.executable, "-c", "import sys; from fenceline.lab.supervisor import main; sys.exit(main())")
 

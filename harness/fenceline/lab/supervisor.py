@@ -21,7 +21,7 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError, FaultError, FencelineError, MachineError
 from fenceline.core.wait import Deadline
-from fenceline.journal.reap import reap_one
+from fenceline.journal.reap import reap_journal
 from fenceline.judge import judgement_to_json
 from fenceline.lab.byhand import ByHand
 from fenceline.lab.control import HeldName, Standing
@@ -210,7 +210,7 @@ class Supervisor:
         if journal is None or not journal.path.exists():
             return problems
         # it is there as long as there is something left: undone by the journal then
-        done = reap_one(journal.path)
+        done = reap_journal(journal.path)
         print(f"removed by the journal: {', '.join(done.undone) or 'nothing'}", file=sys.stderr, flush=True)
         return [*(problems if done.alive else []), *done.problems]
 

@@ -1,4 +1,4 @@
-"""What the machines of all drivers share: their power and their cables, and what is told of both."""
+"""Power and link handling that the machines of all drivers share."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ import threading
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import FencelineError, HostError, MachineError
-from fenceline.machines.console import FileTail, why_ended
-from fenceline.machines.hold import Hold
+from fenceline.machines.console import FileTail, shutdown_reason
+from fenceline.machines.boot_delay import BootDelay
 from fenceline.machines.image import GuestImage
 from fenceline.machines.kernel_process import RESET_STATUS
 from fenceline.machines.protocol import DriverContext, Link, MachineSpec, Power
 
 
 class Cable:
-    """The cable of one network card, as the machine pulls it."""
+    """The ``Link`` of one network card. It delegates to its machine."""
 
     def __init__(self, machine: MachineBase, network: str) -> None:
         self._machine, self._network = machine, network
@@ -31,81 +31,84 @@ class Cable:
 
 
 class MachineBase:
-    """A part of every ``protocol.Machine``. A driver says how its machines are started (``_start``), cut off,
-    suspended and continued; each is called with the lock held, and only where that is possible."""
+    """Base class for implementations of ``protocol.Machine``.
+
+    A driver implements the hooks that start, cut, suspend and continue a machine. Each hook is called with the lock
+    held, and only in a state in which it applies.
+    """
 
     def __init__(self, spec: MachineSpec, context: DriverContext) -> None:
         self.spec, self.context = spec, context
         self.image = spec.image or context.image
         self.lock = threading.RLock()
-        self._hold = Hold(spec.boot_time, self.lock, spec.name, context.clock)
+        self._boot_delay = BootDelay(spec.boot_time, self.lock, spec.name, context.clock)
         self._is_paused = False
-        self._fed: Flag | None = None  # set: what a watchdog waits for while it is paused
-        self._stopped_at = 0  # ns
+        self._watchdog_cancelled: Flag | None = None  # set to stop the watchdog that runs during a pause
+        self._stopped_at_ns = 0
         spec.folder.mkdir(parents=True, exist_ok=True)
 
     @property
     def name(self) -> str:
         return self.spec.name
 
-    # -- the driver's part ---------------------------------------------------------------------------------
+    # Hooks for drivers
 
     def _has_power(self) -> bool:
-        """Whether it executes, or is paused."""
+        """Return whether the machine is running or paused."""
         raise NotImplementedError
 
     def _start(self) -> None:
-        """Starts it and tells so. Raises HostError or MachineError: it does not start."""
+        """Start the machine and emit power.on. Raise HostError or MachineError if it does not start."""
         raise NotImplementedError
 
-    def _cut(self) -> int:
-        """Takes the power away; returns the stamp (ns) by which it had stopped executing."""
+    def _cut_power(self) -> int:
+        """Cut the power, and return the time (ns) by which the machine had stopped executing."""
         raise NotImplementedError
 
     def _suspend(self) -> None:
-        """Returns when none of its CPUs executes any more."""
+        """Stop the CPUs, and return when none of them executes."""
         raise NotImplementedError
 
     def _continue(self) -> None:
-        """Its CPUs execute again."""
+        """Let the CPUs execute again."""
         raise NotImplementedError
 
-    def _forget(self) -> None:
-        """It has ended: there is nothing to undo any more."""
+    def _clean_up_boot(self) -> None:
+        """Release the resources and journal entries of a boot that has ended."""
         raise NotImplementedError
 
-    def _new_system(self, image: GuestImage) -> None:
-        """What was written over the image of its system is gone; the next start is one of ``image``."""
+    def _replace_system(self, image: GuestImage) -> None:
+        """Discard all changes to the system disk, so that the next start boots ``image``."""
         raise NotImplementedError
 
-    # -- what follows from it ------------------------------------------------------------------------------
+    # Power
 
     def start(self) -> None:
         with self.lock:
             if self.power() is not Power.OFF:
                 raise MachineError(f"{self.name} is running already")
-            if not self._hold.puts_off(self._start):
+            if not self._boot_delay.defer(self._start):
                 self._start()
 
     def power_off(self, why: str = "power_off") -> int:
         with self.lock:
-            self._hold.end()
-            return self._ended(why, self._cut()) if self._has_power() else self._stopped_at
+            self._boot_delay.cancel()
+            return self._record_power_off(why, self._cut_power()) if self._has_power() else self._stopped_at_ns
 
-    def _ended(self, why: str, stamp: int) -> int:
-        """Writes down and tells that it stopped at ``stamp`` (ns); returns that."""
-        self._forget()
-        self._goes_on()
-        self._stopped_at = stamp
-        self.tell("power.off", stamp, why=why)
-        return stamp
+    def _record_power_off(self, why: str, stamp_ns: int) -> int:
+        """Record and emit that the machine stopped at ``stamp_ns``, and return that time."""
+        self._clean_up_boot()
+        self._clear_pause()
+        self._stopped_at_ns = stamp_ns
+        self.emit("power.off", stamp_ns, why=why)
+        return stamp_ns
 
-    def _kernel_ended(self, status: int, console: FileTail | None, otherwise: str = "crash") -> None:
-        """Its User-Mode Linux has ended by itself, with the exit ``status``: tells why, and starts again what reset."""
-        why = why_ended(console, "sysrq" if status == RESET_STATUS else otherwise)
-        self._ended(why, self.context.clock.now_ns())
-        if status == RESET_STATUS or why == "watchdog":  # its kernel may panic in the middle of that reset
-            with contextlib.suppress(FencelineError):  # it stays off, which is told
+    def _handle_kernel_exit(self, status: int, console: FileTail | None, default_reason: str = "crash") -> None:
+        """Record that a User-Mode Linux kernel exited with ``status``, and restart the machine if that was a reset."""
+        why = shutdown_reason(console, "sysrq" if status == RESET_STATUS else default_reason)
+        self._record_power_off(why, self.context.clock.now_ns())
+        if status == RESET_STATUS or why == "watchdog":  # the kernel may panic during a watchdog reset
+            with contextlib.suppress(FencelineError):  # the machine stays off, which has been reported
                 self.start()
 
     def reset(self, why: str = "reset") -> None:
@@ -117,66 +120,66 @@ class MachineBase:
         with self.lock:
             if self.power() is not Power.OFF:
                 raise MachineError(f"{self.name} is running: its system can't be replaced")
-            self._new_system(image)
+            self._replace_system(image)
             self.image = image
 
     def pause(self, watchdog: float = 0.0) -> None:
         with self.lock:
-            self._must_have_power()
+            self._require_power()
             if not self._is_paused:
                 self._suspend()
                 self._is_paused = True
-                self.tell("power.paused", self.context.clock.now_ns())
+                self.emit("power.paused", self.context.clock.now_ns())
                 if watchdog:
-                    fed = self._fed = Flag(self.context.clock)
-                    self.context.clock.thread(lambda: self._bite(fed, watchdog), f"watchdog-{self.name}")
+                    cancelled = self._watchdog_cancelled = Flag(self.context.clock)
+                    self.context.clock.thread(lambda: self._run_watchdog(cancelled, watchdog), f"watchdog-{self.name}")
 
-    def _bite(self, fed: Flag, seconds: float) -> None:
-        """Resets it when ``fed`` was not set for ``seconds``."""
-        if fed.wait(seconds):
+    def _run_watchdog(self, cancelled: Flag, seconds: float) -> None:
+        """Reset the machine unless ``cancelled`` is set within ``seconds``."""
+        if cancelled.wait(seconds):
             return
         with self.lock:
-            if self._fed is fed:
-                with contextlib.suppress(HostError, MachineError):  # it stays off, which whoever waits for it tells
+            if self._watchdog_cancelled is cancelled:
+                # the machine stays off, and a waiting caller reports that
+                with contextlib.suppress(HostError, MachineError):
                     self.reset("watchdog")
 
-    def _goes_on(self) -> None:
-        """It is paused no more."""
+    def _clear_pause(self) -> None:
+        """Mark the machine as not paused, and stop its watchdog."""
         self._is_paused = False
-        fed, self._fed = self._fed, None
-        if fed is not None:
-            fed.set()
+        cancelled, self._watchdog_cancelled = self._watchdog_cancelled, None
+        if cancelled is not None:
+            cancelled.set()
 
     def resume(self) -> None:
         with self.lock:
-            self._must_have_power()
+            self._require_power()
             if self._is_paused:
-                stamp = self.context.clock.now_ns()
+                stamp_ns = self.context.clock.now_ns()
                 self._continue()
-                self._goes_on()
-                self.tell("power.resumed", stamp)
+                self._clear_pause()
+                self.emit("power.resumed", stamp_ns)
 
-    # -- what only a machine has whose hardware is ours ----------------------------------------------------
+    # Operations that need simulated hardware
 
-    def slow(self, slowness: float) -> None:
-        raise self._not_ours("its CPU")
+    def slow_down(self, slowness: float) -> None:
+        raise self._unsupported("its CPU")
 
-    def spoil(self, disk: int, sectors: range) -> None:
-        raise self._not_ours("its disks")
+    def fail_sectors(self, disk: int, sectors: range) -> None:
+        raise self._unsupported("its disks")
 
-    def tear(self, written: float) -> None:
-        raise self._not_ours("its disks")
+    def tear_writes(self, survival_probability: float) -> None:
+        raise self._unsupported("its disks")
 
-    def _not_ours(self, what: str) -> MachineError:
-        return MachineError(f"nobody here has a say in what becomes of {what}: {self.name} is no machine in virtual "
-                            "time; try another --driver")
+    def _unsupported(self, hardware: str) -> MachineError:
+        return MachineError(f"{self.name} does not run in virtual time, so the harness cannot control {hardware}; try another --driver")
 
-    def _must_have_power(self) -> None:
+    def _require_power(self) -> None:
         if not self._has_power():
             raise MachineError(f"{self.name} is off")
 
-    def _must_be_able_to_panic(self) -> None:
-        self._must_have_power()
+    def _require_running(self) -> None:
+        self._require_power()
         if self._is_paused:
             raise MachineError(f"{self.name} is paused: it can't panic")
 
@@ -185,7 +188,7 @@ class MachineBase:
             return self._power()
 
     def _power(self) -> Power:
-        if self._hold.is_holding:
+        if self._boot_delay.is_pending:
             return Power.ON
         if not self._has_power():
             return Power.OFF
@@ -197,15 +200,17 @@ class MachineBase:
         return Cable(self, network)
 
     def set_plugged(self, network: str, plugged: bool) -> None:
-        """Puts its cable in ``network`` in or out, whether the machine is on or off, and tells so. Here on the switch's
-        side; a driver may do more."""
+        """Connect or disconnect the cable in ``network`` and emit the event, whether the machine is on or off.
+
+        This implementation acts on the switch's side; a driver may do more.
+        """
         self.context.fabric.set_link(self.name, network, plugged)
-        self.tell("link.up" if plugged else "link.down", self.context.clock.now_ns(), network=network)
+        self.emit("link.up" if plugged else "link.down", self.context.clock.now_ns(), network=network)
 
     def is_plugged(self, network: str) -> bool:
-        """Whether its cable in ``network`` is in."""
+        """Return whether the cable in ``network`` is connected."""
         return self.context.fabric.link_is_up(self.name, network)
 
-    def tell(self, kind: str, stamp: int, **data: str) -> None:
-        """Tells the driver's listener."""
-        self.context.listener(self.name, kind, stamp, data)
+    def emit(self, kind: str, stamp_ns: int, **data: str) -> None:
+        """Report an event of this machine to the driver's listener."""
+        self.context.listener(self.name, kind, stamp_ns, data)

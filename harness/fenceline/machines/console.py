@@ -1,44 +1,43 @@
-"""What a machine's kernel says on its console, and what that tells of its end."""
+"""Reads a machine's console log, and infers from it why the kernel stopped."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-#: What a kernel says when its software watchdog resets it (Linux, drivers/watchdog/softdog.c).
-SOFTDOG_FIRES = b"softdog: Initiating system reboot"
-#: What a kernel says last before it ends by itself, and why that is (Linux, kernel/reboot.c).
-_LAST_WORDS = ((SOFTDOG_FIRES, "watchdog"), (b"reboot: Restarting system", "reboot"),
+#: The kernel's message when its software watchdog resets it (Linux, drivers/watchdog/softdog.c).
+SOFTDOG_MESSAGE = b"softdog: Initiating system reboot"
+#: The last message of a kernel that stops by itself, and the reason that it implies (Linux, kernel/reboot.c).
+_SHUTDOWN_MESSAGES = ((SOFTDOG_MESSAGE, "watchdog"), (b"reboot: Restarting system", "reboot"),
                (b"reboot: Power down", "poweroff"), (b"reboot: System halted", "poweroff"))
 
 
 class FileTail:
-    """What is written to the file ``path`` from now on."""
+    """The data appended to the file ``path`` after this object was created."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self._offset = path.stat().st_size if path.exists() else 0
 
-    def says(self, words: bytes) -> bool:
-        """Whether ``words`` are in it by now."""
+    def contains(self, message: bytes) -> bool:
+        """Return whether ``message`` has been appended so far."""
         try:
             with self._path.open("rb") as file:
                 file.seek(self._offset)
-                return words in file.read()
+                return message in file.read()
         except OSError:
             return False
 
 
-def why_ended(console: FileTail | None, otherwise: str) -> str:
-    """What made the kernel that writes to ``console`` end by itself: its watchdog, a clean reboot or shutdown, or, of
-    whom nothing is heard, what is thought ``otherwise``."""
-    said = (why for words, why in _LAST_WORDS if console is not None and console.says(words))
-    return next(said, otherwise)
+def shutdown_reason(console: FileTail | None, default: str) -> str:
+    """Return why the kernel behind ``console`` stopped: "watchdog", "reboot", "poweroff", or else ``default``."""
+    reasons = (reason for message, reason in _SHUTDOWN_MESSAGES if console is not None and console.contains(message))
+    return next(reasons, default)
 
 
-def file_end(path: Path, called: str, lines: int = 15) -> str:
-    """The last ``lines`` of what is ``called`` a console, or a log, for an error's detail."""
+def last_lines(path: Path, description: str, lines: int = 15) -> str:
+    """Return the last ``lines`` of a file for an error's detail. ``description`` is "console" or "log"."""
     try:
         text = path.read_bytes()[-20_000:].decode(errors="replace")
     except OSError:
-        return f"(no {called} at {path})"
+        return f"(no {description} at {path})"
     return f"last lines of {path}:\n" + "\n".join("  " + line.rstrip() for line in text.splitlines()[-lines:])

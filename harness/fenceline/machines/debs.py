@@ -14,7 +14,7 @@ from pathlib import Path
 
 from fenceline.core.errors import HostError
 from fenceline.machines.apt import MIRROR, read_host, release_sources
-from fenceline.machines.process import signal_child
+from fenceline.host.process import signal_child
 
 SUITE = "unstable"
 TICK = 30.0  # s

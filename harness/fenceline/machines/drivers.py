@@ -1,6 +1,6 @@
-"""Which kinds of machines there are, and which of them runs a cluster's.
+"""Selects a machine driver and creates its clock, fabric and driver objects.
 
-A driver is a module that registers one ``DriverKind``; it is found through the entry points ``fenceline.drivers``.
+A driver is a module that registers one ``DriverKind``. It is found through the entry point group ``fenceline.drivers``.
 """
 
 from __future__ import annotations
@@ -11,153 +11,159 @@ from typing import TYPE_CHECKING, Protocol
 from fenceline.core.errors import HostError
 from fenceline.machines.kinds import DRIVERS, CompilesKernel
 
-if TYPE_CHECKING:  # pytest's options name the kinds wherever the plugin is installed
+if TYPE_CHECKING:  # keep imports light: every pytest run loads this module for its options
     from fenceline.core.clock import Clock
-    from fenceline.host.checks import Check
-    from fenceline.host.info import Host
+    from fenceline.machines.doctor.checks import Check
+    from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.journal.journal import Journal
     from fenceline.machines.image import GuestImage
     from fenceline.machines.network import Networks
     from fenceline.machines.protocol import Driver, DriverContext
     from fenceline.model.topology import Topology
 
-#: The word for whichever driver suits this host best.
+#: The driver name that selects the best driver for this host.
 AUTO = "auto"
 
 
 class DriverKind(Protocol):
-    """One kind of machines. What it needs is imported when it is made, not before: it may not be installed.
+    """One kind of machine. A kind imports its dependencies lazily, because they may not be installed.
 
-    ``title`` says whose machines they are, as in "runs on ... only"; ``has_bridges`` whether their networks are
-    bridges of this host, in which its programs run; ``has_own_time`` whether their time is another than this host's:
-    then they run only where they are named; ``panics_by`` the program of this host that makes them panic, if it is one.
-    What only some have is in ``fenceline.machines.kinds``.
+    Optional capabilities are in ``fenceline.machines.kinds``.
+
+    Attributes:
+        title: The name in messages, as in "runs on ... only".
+        has_bridges: Whether its networks are host bridges, which host programs can use.
+        has_own_time: Whether its machines have a clock other than the host's. Such a kind is never selected
+            automatically.
+        panic_program: The host program that makes its machines panic, or an empty string.
     """
 
     name: str
     title: str
     has_bridges: bool
     has_own_time: bool
-    panics_by: str
+    panic_program: str
 
     def preference(self, uri: str | None) -> int:
-        """How well it suits this host: of several the highest is taken by itself; 0: only where it is named."""
+        """Return how well the kind suits this host. The highest value is selected automatically; 0 means never."""
 
     def kernel(self, image: GuestImage) -> str:
-        """The version of the kernel in ``image`` that its machines boot; "" where that is not known."""
+        """Return the version of the kernel that its machines boot with ``image``, or an empty string if unknown."""
 
     def clock(self, seed: int) -> Clock:
-        """The clock of one cluster that is about to be made: the host's, or one of its own, which begins anew, and
-        in whose world all chance is from ``seed``."""
+        """Return the clock for a new cluster: the host's, or a fresh simulation clock whose randomness comes from
+        ``seed``.
+        """
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Networks:
-        """The networks of one cluster, not made yet."""
+        """Return the networks for one cluster. They are not created yet."""
 
-    def checks(self) -> Sequence[Callable[[Host], Check]]:
-        """What its machines alone need of a host, for ``fenceline doctor``; ``needed_by`` them is what has its name."""
+    def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
+        """Return the kind's own checks for ``fenceline doctor``. They list the kind's name in ``needed_by``."""
 
-    def works_as(self, checks: Iterable[Check]) -> str:
-        """Its name, and how it works on the host of which all ``checks`` are: "libvirt (kvm)"."""
+    def describe_mode(self, checks: Iterable[Check]) -> str:
+        """Return the name and mode that the results of all ``checks`` imply, such as "libvirt (kvm)"."""
 
     def make(self, context: DriverContext, uri: str | None) -> Driver:
-        """The driver of one cluster; ``context.clock`` is one that ``clock`` gave.
+        """Create the driver for one cluster. ``context.clock`` must come from this kind's ``clock``.
 
         Raises:
-            HostError: the host can't run it.
+            HostError: If the host cannot run the driver.
         """
 
 
-def names() -> tuple[str, ...]:
-    """What may be said for a driver."""
+def driver_names() -> tuple[str, ...]:
+    """Return the valid values of ``--driver``."""
     return (AUTO, *DRIVERS)
 
 
-def resolved_name(name: str, uri: str | None = None) -> str:
-    """What ``name`` means on this host, where it is "auto".
+def resolve_driver_name(name: str, uri: str | None = None) -> str:
+    """Return ``name``, or for "auto" the name of the best driver for this host.
 
     Raises:
-        HostError: no driver suits this host by itself.
+        HostError: If no driver can be selected automatically.
     """
     if name != AUTO:
         return name
-    preferences = {one: kind.preference(uri) for one, kind in DRIVERS.items()}
+    preferences = {driver_name: kind.preference(uri) for driver_name, kind in DRIVERS.items()}
     best = max(preferences, key=preferences.__getitem__, default="")
     if preferences.get(best, 0) <= 0:
-        raise HostError("no driver of machines suits this host by itself",
+        raise HostError("no driver can be selected automatically on this host",
                         f"name one of {', '.join(DRIVERS) or 'none'}")
     return best
 
 
 def make_driver(name: str, context: DriverContext, uri: str | None = None) -> Driver:
-    """The driver ``name``, or for "auto" the one that suits this host best.
+    """Create the driver ``name``, or for "auto" the best one for this host.
 
     Raises:
-        HostError: no such driver, or the host can't run it.
+        HostError: If there is no such driver, or the host cannot run it.
     """
     return _kind(name, uri).make(context, uri)
 
 
-def provide_kernel(name: str, uri: str | None, progress: Callable[[str], None]) -> None:
-    """Compiles the kernel of the driver ``name``, where it has one that is not in the cache yet.
+def ensure_driver_kernel(name: str, uri: str | None, progress: Callable[[str], None]) -> None:
+    """Compile the kernel of the driver ``name`` if it needs one that is not in the cache.
 
     Raises:
-        HostError: no such driver, or it can't be compiled.
+        HostError: If there is no such driver, or the kernel cannot be compiled.
     """
     if isinstance(kind := _kind(name, uri), CompilesKernel):
         kind.compile_kernel(progress)
 
 
 def needs_network(name: str | None, uri: str | None = None) -> bool:
-    """Whether machines of the driver ``name`` (None: "auto") need networks of this host's: root, or a user namespace.
+    """Return whether the driver ``name`` (None means "auto") creates host networks, and so needs root or a user
+    namespace.
 
     Raises:
-        HostError: see ``make_driver``.
+        HostError: If there is no such driver.
     """
     return _kind(name or AUTO, uri).has_bridges
 
 
 def make_clock(name: str, uri: str | None = None, seed: int = 0) -> Clock:
-    """The clock of one cluster whose machines the driver ``name`` is to run; see ``DriverKind.clock``.
+    """Return the clock for a new cluster of the driver ``name``; see ``DriverKind.clock``.
 
     Raises:
-        HostError: see ``make_driver``.
+        HostError: If there is no such driver.
     """
     return _kind(name, uri).clock(seed)
 
 
 def is_repeatable(name: str, uri: str | None = None) -> bool:
-    """Whether the same seed gives the same run with machines of the driver ``name``.
+    """Return whether the driver ``name`` is deterministic: the same seed gives the same run.
 
     Raises:
-        HostError: see ``make_driver``.
+        HostError: If there is no such driver.
     """
     return make_clock(name, uri).is_repeatable
 
 
 def repeatable_driver() -> str:
-    """The driver with whose machines the same seed gives the same run.
+    """Return the name of a deterministic driver.
 
     Raises:
-        HostError: none of those that are installed does.
+        HostError: If none is installed.
     """
     for name in DRIVERS:
         if is_repeatable(name):
             return name
-    raise HostError("no driver of machines that is installed gives the same run again from its seed")
+    raise HostError("no installed driver can reproduce a run from its seed")
 
 
 def make_fabric(name: str, uri: str | None, identity: str, topology: Topology, journal: Journal,
                 clock: Clock) -> Networks:
-    """The networks for machines of the driver ``name``; see ``DriverKind.fabric``.
+    """Return the networks for a cluster of the driver ``name``; see ``DriverKind.fabric``.
 
     Raises:
-        HostError: see ``make_driver``.
+        HostError: If there is no such driver.
     """
     return _kind(name, uri).fabric(identity, topology, journal, clock)
 
 
 def _kind(name: str, uri: str | None) -> DriverKind:
     try:
-        return DRIVERS.find(resolved_name(name, uri))
+        return DRIVERS.find(resolve_driver_name(name, uri))
     except KeyError as unknown:
         raise HostError(unknown.args[0]) from None

@@ -19,7 +19,7 @@ from fenceline.host import rootless
 from fenceline.host.sandbox import sandbox_user_id
 from fenceline.journal.journal import Journal
 from fenceline.machines.devices import HostDevices
-from fenceline.machines.namespace import NETNS_DIR, entered_namespace, remove_namespace, run_command
+from fenceline.host.namespace import NETNS_DIR, entered_namespace, remove_namespace, run_command
 from fenceline.machines.rules import BridgeRules
 from fenceline.machines.sockets import ETH_P_ARP, HostSockets
 from fenceline.machines.sticky import StickyHost
@@ -61,7 +61,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
             raise HostError("creating the network namespace needs root: run as root (sudo), or by `fenceline` or "
                             "pytest, which make a user namespace where the host allows that (fenceline doctor)")
         self._entry = self._journal.begin("netns", name=self.namespace)
-        run_command(["ip", "netns", "add", self.namespace], inherited=[self._journal.lock])
+        run_command(["ip", "netns", "add", self.namespace], pass_fds=[self._journal.lock_fd])
         self._fd = os.open(NETNS_DIR / self.namespace, os.O_RDONLY | os.O_CLOEXEC)
         lines = ["link set lo up"]
         topology = self.topology

@@ -30,7 +30,7 @@ from fenceline.core.places import cache_dir, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.apt import debian_source, read_host
-from fenceline.machines.kinds import BootsOwnKernel, kinds_that
+from fenceline.machines.kinds import BootsOwnKernel, kinds_with
 from fenceline.machines.rootfs import OUTPUTS, RECIPE, ROOTFS_SIZE, ImageError, deb_files, make_rootfs, release_files
 from fenceline.model.guest import Guest
 
@@ -92,7 +92,7 @@ def recipe_key(guest: Guest = PLAIN) -> str:
         digest.update(content)
     if guest.packages:
         digest.update(f"packages {' '.join(sorted(guest.packages))}\n".encode())
-    for name, kind in kinds_that(BootsOwnKernel).items():
+    for name, kind in kinds_with(BootsOwnKernel).items():
         if kind.recipe:
             digest.update(f"kernel {name} {kind.recipe}\n".encode())
     for name in ("sources", "files", "run"):
@@ -103,7 +103,7 @@ def recipe_key(guest: Guest = PLAIN) -> str:
 
 def _is_complete(folder: Path, facts: Mapping[str, Any]) -> bool:
     # A driver's kernel is in a folder of its name. It has no recorded size: patchelf changes that when the cache moves.
-    kernels = [folder / driver for driver in kinds_that(BootsOwnKernel)]
+    kernels = [folder / driver for driver in kinds_with(BootsOwnKernel)]
     if any(is_truncated(path) for kernel in kernels for path in (*kernel.glob("*"), *kernel.glob("lib/*"))):
         return False
     if "sizes" in facts:
@@ -290,7 +290,7 @@ def _check_host(store: Path) -> None:
             f"can't build the guest image: {free / 2**30:.1f} GiB free in {store}, "
             f"{SPACE_NEEDED / 2**30:.0f} GiB needed; make room, or set FENCELINE_CACHE"
         )
-    if os.geteuid() != 0 or (rootless.is_inside() and not rootless.has_many_ids()):
+    if os.geteuid() != 0 or (rootless.is_inside() and not rootless.has_subordinate_ids()):
         raise ImageError(
             "building the guest image needs root, or several user ids of your own (apt-get install uidmap, and a line "
             "for you in /etc/subuid and /etc/subgid); or build it once as root, with "
@@ -312,7 +312,7 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
         progress(f"building the guest image {key}, {guest.release} (once, some minutes); log: {log}")
         result = work / "result"
         result.mkdir()
-        kernels = [kind.put_kernel(result, final, log, progress) for kind in kinds_that(BootsOwnKernel).values()]
+        kernels = [kind.install_kernel(result, final, log, progress) for kind in kinds_with(BootsOwnKernel).values()]
         make_rootfs(work, result, kernels, log, progress, guest)
         facts = {
             "key": key,

@@ -55,6 +55,7 @@ def start_kernel(command: Sequence[str], reset_script: Path, memory_bytes: int, 
         environment={"TMPDIR": "/dev/shm", **access.environment},
         # The kernel maps the guest's memory a second time for vmalloc, and a guest process may map pages repeatedly.
         memory_bytes=2 * memory_bytes + 2 * GIB, processes=_PROCESSES,
-        # Its first act is setsid. A pause would then miss it, and the host's scheduler would treat it as a stranger.
+        # The kernel first calls setsid. A pause would then miss it, and the host would schedule it as a separate
+        # session.
         keeps_group=True)
     return sandbox.start(["bash", "-c", 'exec -a "$0" "$@"', str(reset_script), *command], **options)

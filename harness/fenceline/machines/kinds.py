@@ -1,6 +1,6 @@
-"""Where kinds of machines are registered, and what some of them bring along beside their driver.
+"""The registry of driver kinds, and their optional capabilities.
 
-Abilities that only some kinds have are small protocols, asked by ``isinstance``; what all have is ``DriverKind``.
+Every kind implements ``DriverKind``. Each optional capability is a small protocol, tested with ``isinstance``.
 """
 
 from __future__ import annotations
@@ -19,38 +19,42 @@ if TYPE_CHECKING:
     from fenceline.machines.fabric import Fabric
     from fenceline.model.topology import Topology
 
-#: Every kind of machines, by its name: see ``fenceline.machines.drivers.DriverKind``.
+#: All driver kinds by name: see ``fenceline.machines.drivers.DriverKind``.
 DRIVERS: Registry[Any] = Registry("driver")
 
 
-class RealTime:
-    """What kinds have in common whose machines live in the host's time, and are plugged into bridges."""
+class RealTimeKind:
+    """Base class for kinds whose machines run on the host's clock and connect to bridges."""
 
     has_bridges = True
     has_own_time = False
 
     def clock(self, seed: int) -> Clock:
-        """The host's."""
+        """Return the host's clock."""
         return HOST_CLOCK
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Fabric:
-        """Bridges in a network namespace of the run's own.
+        """Return a fabric of bridges in a private network namespace.
 
         Raises:
-            HostError: a network has a ``line``: a bridge takes the time that it takes.
+            HostError: If a network sets ``line``, because a bridge has no configurable latency or bandwidth.
         """
         from fenceline.machines.fabric import Fabric
         for name, network in topology.networks.items():
             if network.line is not None:
-                raise HostError(f"networks.{name}.line: only a network in virtual time has a latency and a bandwidth "
-                                "of its own: try another --driver, or the faults packet-delay and rate-limit")
+                raise HostError(f"networks.{name}.line: only a network in virtual time has a configurable latency and bandwidth: try another --driver, or the faults packet-delay and rate-limit")
         return Fabric(identity, topology, journal)
 
 
 @dataclass(frozen=True)
 class ImageKernel:
-    """A kernel in a guest image that is being built: its ``version`` as ``uname -r`` says it, its ``modules`` (a folder
-    whose content goes into the guests' file system), and the ``facts`` that the image keeps of it."""
+    """A driver's kernel in a guest image that is being built.
+
+    Attributes:
+        version: The output of ``uname -r``.
+        modules: A folder whose contents go into the guest's file system.
+        facts: Metadata that is saved with the image.
+    """
 
     version: str
     modules: Path
@@ -59,28 +63,30 @@ class ImageKernel:
 
 @runtime_checkable
 class BootsOwnKernel(Protocol):
-    """A kind whose machines boot a kernel of their own, which is in the guest image beside the distribution's.
-    ``recipe`` is of the image's key, so that one without that kernel is not taken; "" where every image has it."""
+    """A kind whose machines boot a special kernel, stored in the guest image next to the distribution's.
+
+    ``recipe`` becomes part of the image's key, so that an image without this kernel is not reused. It is empty if every
+    image has the kernel.
+    """
 
     recipe: str
 
-    def put_kernel(self, folder: Path, final: Path, log: Path, say: Callable[[str], None]) -> ImageKernel:
-        """Puts it into ``folder`` of an image that is being built, which will be renamed to ``final``.
+    def install_kernel(self, folder: Path, final: Path, log: Path, progress: Callable[[str], None]) -> ImageKernel:
+        """Install the kernel into ``folder``, an image under construction that will be renamed to ``final``.
 
         Raises:
-            HostError: there is none to be had.
+            HostError: If no kernel is available.
         """
 
     def kernel_packages(self, image: Any) -> Mapping[str, str]:
-        """The packages that the kernel of ``image`` is from, each with its version."""
+        """Return {package: version} for the packages that the kernel of ``image`` comes from."""
 
     def describe_kernel(self, image: Any) -> str:
-        """The kernel of ``image`` in a few words, for ``fenceline doctor``."""
+        """Return a short description of the kernel of ``image`` for ``fenceline doctor``."""
 
 
 class BuiltKernel(Protocol):
-    """A kernel that was compiled on this host, in the cache: the file ``binary``, made of the ``source`` version with
-    the ``recipe`` of that key."""
+    """A kernel in the cache, compiled on this host from the version ``source`` with the recipe key ``recipe``."""
 
     binary: Path
     source: str
@@ -92,56 +98,58 @@ class CompilesKernel(Protocol):
     """A kind whose machines boot a kernel that is compiled on this host, once."""
 
     def compile_kernel(self, progress: Callable[[str], None]) -> BuiltKernel:
-        """It, compiled unless it is in the cache.
+        """Return the kernel, and compile it first unless it is in the cache.
 
         Raises:
-            HostError: it can't be.
+            HostError: If it cannot be compiled.
         """
 
     def compiled_kernel(self) -> BuiltKernel | None:
-        """It, if it is in the cache."""
+        """Return the kernel if it is in the cache."""
 
     def kernel_key(self) -> str:
-        """The key of its recipe."""
+        """Return the cache key of the kernel's recipe."""
 
 
 @runtime_checkable
 class BootsDisks(Protocol):
-    """A kind whose machines boot a disk of the user's own, by the kernel that is on it."""
+    """A kind whose machines can boot a user-supplied disk with the kernel on that disk."""
 
     boots_disks: bool
 
 
 @runtime_checkable
-class LeavesThings(Protocol):
-    """A kind whose machines are more to the host than processes, files and a namespace. ``entries`` are the kinds of
-    entries that it writes into a run's journal for that."""
+class HasUndoActions(Protocol):
+    """A kind whose machines leave more on the host than processes, files and a namespace.
 
-    entries: frozenset[str]
+    ``entry_kinds`` names the journal entries that it writes for those resources.
+    """
+
+    entry_kinds: frozenset[str]
 
     def remove(self, undo: Mapping[str, Any]) -> str:
-        """Removes what an entry stands for, with what that has as ``undo``; returns what it was, in words.
+        """Remove the resource of a journal entry with the arguments ``undo``, and return its description.
 
         Raises:
-            HostError: it can't be removed.
+            HostError: If the resource cannot be removed.
         """
 
 
 T = TypeVar("T")
 
 
-def compiling() -> CompilesKernel:
-    """The kind of machines whose kernel is compiled here.
+def kernel_compiler() -> CompilesKernel:
+    """Return the driver kind whose kernel is compiled on this host.
 
     Raises:
-        HostError: none is installed.
+        HostError: If no such driver is installed.
     """
-    found = next(iter(kinds_that(CompilesKernel).values()), None)
-    if found is None:
-        raise HostError("no driver of machines that is installed has its kernel compiled")
-    return found
+    compiler = next(iter(kinds_with(CompilesKernel).values()), None)
+    if compiler is None:
+        raise HostError("no installed driver compiles a kernel")
+    return compiler
 
 
-def kinds_that(ability: type[T]) -> dict[str, T]:
-    """The kinds of machines with an ``ability``: one of this module's protocols."""
-    return {name: kind for name, kind in DRIVERS.items() if isinstance(kind, ability)}
+def kinds_with(capability: type[T]) -> dict[str, T]:
+    """Return the driver kinds that implement ``capability``, one of this module's protocols."""
+    return {name: kind for name, kind in DRIVERS.items() if isinstance(kind, capability)}

@@ -1,4 +1,4 @@
-"""What a machine is, whoever runs it."""
+"""The interfaces between the harness and machine drivers."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Power(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Nic:
-    """A network card: plugged into ``bridge`` of the fabric through the host-side interface ``tap``."""
+    """A network card, connected to the fabric's ``bridge`` through the host-side interface ``tap``."""
 
     network: str
     mac: str
@@ -37,11 +37,18 @@ class Nic:
 
 @dataclass(frozen=True, slots=True)
 class MachineSpec:
-    """One machine to make. ``memory`` in bytes; ``seed`` is the tar on its second disk; ``folder`` its own
-    scratch folder (disks, sockets); ``console`` the file that its console is written to; ``disks`` raw
-    images that follow as third and further disks (shared disks excluded); ``boot_time`` how long (s) each power-on but
-    the first takes before the guest executes; ``image`` its guest's, where that is not the one of the driver's
-    context; ``is_storage_host``: it serves disks, which its kernel does by itself."""
+    """The specification of one machine.
+
+    Attributes:
+        memory: Its memory in bytes.
+        seed: The tar archive that becomes its second disk.
+        folder: Its private folder for disks and sockets.
+        console: The file that receives its console output.
+        disks: Raw images for the third and further disks. Shared disks are not among them.
+        boot_time: Seconds from power-on until the guest executes. It does not apply to the first start.
+        image: Its guest image, if that differs from the one in the driver's context.
+        is_storage_host: Whether it serves disks, which is done inside its kernel.
+    """
 
     name: str
     memory: int
@@ -66,27 +73,27 @@ class Session(Protocol):
     def close(self) -> None: ...
 
 
-#: Called with (machine name, event kind, stamp in ns, data): power.on, power.off, power.paused, ...
+#: Called with (machine name, event kind, time in ns, data) for power.on, power.off, power.paused and so on.
 PowerListener = Callable[[str, str, int, dict], None]
 
 
 class AgentStream(Protocol):
-    """Bytes that come, for whoever polls it by the clock."""
+    """A non-blocking byte stream from the guest agent, which the clock's poller can wait for."""
 
     def read(self, size: int) -> bytes:
-        """Up to ``size`` bytes, b"" at the end. Raises BlockingIOError: there are none yet."""
+        """Return up to ``size`` bytes, or b"" at the end. Raise BlockingIOError if no data has arrived."""
     def close(self) -> None: ...
 
 
 class FileStream:
-    """What comes from the file descriptor ``fd``, of which it makes a copy of its own."""
+    """An ``AgentStream`` that reads from a duplicate of the file descriptor ``fd``."""
 
     def __init__(self, fd: int) -> None:
         self._fd = os.dup(fd)
         os.set_blocking(self._fd, False)
 
     def fileno(self) -> int:
-        """For whoever waits for it."""
+        """Return the descriptor for a poller."""
         return self._fd
 
     def read(self, size: int) -> bytes:
@@ -94,14 +101,14 @@ class FileStream:
         return os.read(self._fd, size)
 
     def close(self) -> None:
-        """Closes the copy. May be repeated."""
+        """Close the duplicate. Idempotent."""
         fd, self._fd = self._fd, -1
         if fd >= 0:
             os.close(fd)
 
 
 class Link(Protocol):
-    """The cable of one network card. ``down`` and ``up`` are seen on both ends and may be repeated."""
+    """The cable of one network card. ``down`` and ``up`` affect both ends and are idempotent."""
 
     def down(self) -> None: ...
     def up(self) -> None: ...
@@ -109,11 +116,11 @@ class Link(Protocol):
 
 
 class Machine(Protocol):
-    """A node with its own kernel. Methods raise ``MachineError``; every one returns only when it is done.
+    """A node with its own kernel. Methods block until they are done, and raise ``MachineError`` on failure.
 
-    ``power_off`` is a power cut: nothing is flushed, nobody is asked. Each change of power is told to the
-    driver's listener, stamped at the moment after which the machine certainly did not execute (or, for
-    power.on, before which it did not).
+    ``power_off`` is a power cut: nothing is flushed and the guest gets no warning. Each change of power is reported to
+    the driver's listener. Its timestamp is a time after which the machine certainly did not execute, or for power.on, a
+    time before which it did not.
     """
 
     spec: MachineSpec
@@ -122,60 +129,67 @@ class Machine(Protocol):
     def name(self) -> str: ...
     def start(self) -> None: ...
     def power_off(self, why: str = "power_off") -> int:
-        """Cuts the power; returns the stamp (ns) by which it had stopped executing. Off already: the old stamp."""
+        """Cut the power, and return the time (ns) by which execution had stopped. If already off, return the earlier
+        time.
+        """
     def reset(self, why: str = "reset") -> None:
-        """Power cut and start."""
+        """Cut the power and start again."""
     def reinstall(self, image: GuestImage) -> None:
-        """Replaces the system of a machine that is off by that of ``image``. Its seed and its other disks stay."""
+        """Replace the system of a powered-off machine with ``image``. Its seed and other disks are kept."""
     def pause(self, watchdog: float = 0.0) -> None:
-        """Stops its CPUs. A watchdog of its hardware, which goes on without them, resets it after ``watchdog`` s; 0: it
-        has none."""
+        """Stop the CPUs. Unless ``watchdog`` is 0, a hardware watchdog resets the machine after that many seconds."""
     def resume(self) -> None: ...
     def panic(self) -> None:
-        """Makes the guest's kernel panic; it stays dead until ``reset`` or ``power_off`` and ``start``."""
-    def slow(self, slowness: float) -> None:
-        """All work of its CPU takes ``slowness`` times as long from now on. This and the next two only machines in
-        virtual time can; others raise."""
-    def spoil(self, disk: int, sectors: range) -> None:
-        """Exactly these sectors of its ``disk`` (one of ``spec.disks``) can be neither read nor written from now
-        on."""
-    def tear(self, written: float) -> None:
-        """Cuts the power; of what its disks had cached, each sector has the chance ``written`` to be there all the
-        same. The driver's listener is told how many are, and are not (disk.torn)."""
+        """Make the guest's kernel panic. It stays down until ``reset``, or ``power_off`` and ``start``."""
+    def slow_down(self, slowness: float) -> None:
+        """Make all CPU work take ``slowness`` times as long from now on. Virtual time only."""
+    def fail_sectors(self, disk: int, sectors: range) -> None:
+        """Make all reads and writes of ``sectors`` fail on ``disk``, an index into ``spec.disks``. Virtual time only.
+        """
+    def tear_writes(self, survival_probability: float) -> None:
+        """Cut the power so that each cached sector reaches its disk with ``survival_probability``. Virtual time only.
+
+        The driver's listener gets a disk.torn event with the numbers of written and lost sectors.
+        """
     def power(self) -> Power: ...
     def link(self, network: str) -> Link: ...
     def processes(self) -> tuple[int, ...]:
-        """The pids of the host's processes that execute it (their children are not listed); none while it is off."""
+        """Return the host pids that execute the machine, without their children. Empty while it is off."""
     def agent_stream(self) -> AgentStream | None:
-        """The guest agent's JSON lines since the last ``start``, for one reader, who closes it. None: it never
-        started."""
+        """Return the guest agent's JSON lines since the last ``start``, or None if the machine never started.
+
+        The stream has one reader, which must close it.
+        """
     def close(self) -> None:
-        """Power off and remove everything that the machine left on the host, except the console's file."""
+        """Power off, and remove everything that the machine left on the host except the console file."""
 
 
 class Driver(Protocol):
-    """Makes machines. One per cluster. ``slowdown`` is by what factor deadlines (never promises) are stretched,
-    because machines are emulated; ``boot_time`` how long (s) a power-on takes where the topology says nothing."""
+    """Creates the machines of one cluster.
+
+    Attributes:
+        slowdown: The factor by which deadlines are stretched for emulated machines. It never affects invariants.
+        boot_time: The default duration of a power-on in seconds, for topologies that set none.
+    """
 
     name: str
     slowdown: float
     boot_time: float
 
     def seed(self, seed: Seed) -> None:
-        """Adds what a machine needs of its ``seed`` to be one of the driver's."""
+        """Add the files and commands that this driver's machines need to ``seed``."""
     def session(self, node: str) -> Session | None:
-        """The driver's own way to run commands in ``node``; None: by SSH, over the management network."""
+        """Return the driver's own session for ``node``, or None to use SSH over the management network."""
     def create(self, spec: MachineSpec) -> Machine: ...
     def close(self) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
 class DriverContext:
-    """What a driver needs: the image, the fabric's namespace, the journal, who to tell about power, and the clock that
-    stamps it."""
+    """Everything a driver needs from its cluster. ``listener`` receives power events, timestamped by ``clock``."""
 
     image: GuestImage
-    fabric: "Fabric"  # noqa: F821, UP037 - fenceline.machines.fabric; imported there would be a circle
+    fabric: "Fabric"  # noqa: F821, UP037 - importing fenceline.machines.fabric here would create a cycle
     journal: "Journal"  # noqa: F821, UP037
     listener: PowerListener
     folder: Path

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from fenceline.machines.namespace import entered_namespace, run_command, unshared_namespace
+from fenceline.host.namespace import entered_namespace, run_command, create_anonymous_namespace
 from fenceline.machines.sockets import HostSockets
 from fenceline.model.addressing import router_address
 
@@ -35,7 +35,7 @@ class StickyHost(HostSockets):
 
     def create(self) -> None:
         """Makes the namespace, and a cable from it to every service network's bridge."""
-        self._fd = unshared_namespace()
+        self._fd = create_anonymous_namespace()
         try:
             self._plug_in()
         except BaseException:

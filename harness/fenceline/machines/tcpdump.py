@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fenceline.core.errors import HostError
-from fenceline.machines.process import signal_child
+from fenceline.host.process import signal_child
 
 _PATIENCE = 3.0  # s for tcpdump to end when it is asked to, and when it is killed
 

@@ -24,7 +24,7 @@ from fenceline.core.errors import HostError
 from fenceline.core.wait import poll_until
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.timeline.outages import outages
-from fenceline.machines.process import signal_child
+from fenceline.host.process import signal_child
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage

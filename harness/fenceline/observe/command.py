@@ -9,7 +9,7 @@ import subprocess
 from fenceline.core.trust import ALLOW_PATH
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.network import HostNetworks
-from fenceline.machines.process import signal_group
+from fenceline.host.process import signal_group
 from fenceline.observe.dialogue import Answer
 
 _LARGEST = 1 << 16  # bytes of what it prints that are read

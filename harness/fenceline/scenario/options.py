@@ -17,7 +17,7 @@ from fenceline.model.release import Release
 FEATURES_INI = "fenceline_features"
 _PREFIX = "--fenceline-"
 _OPTIONS: dict[str, dict[str, Any]] = {
-    "driver": {"choices": drivers.names(), "default": drivers.AUTO,
+    "driver": {"choices": drivers.driver_names(), "default": drivers.AUTO,
                "help": "where machines come from (default: auto: libvirt where KVM works, else uml)"},
     "libvirt-uri": {"metavar": "URI", "help": "use this libvirt instead of a private one in the fabric; "
                                                  "qemu+ssh://HOST/system: the scenarios run on that host"},

@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.core.errors import ClusterError, HostError, MachineError, Timeout
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.machines.drivers import make_driver
 from fenceline.machines.frames import Watch
 from fenceline.machines.sockets import ArpFrames, TcpTo
@@ -357,7 +357,7 @@ def test_what_a_world_before_left_takes_no_cpu(fabric, clock, monkeypatch):
 def test_worlds_that_begin_at_once_do_not_share_a_cpu():
     """Two workers of pytest did, and a whole acceptance took twice as long: they lead no group of processes, and each
     looked before the other one had chosen."""
-    world = ("import os, sys; from fenceline.machines.process import keep_to_one_cpu; worlds = sys.stdin.readline(); "
+    world = ("import os, sys; from fenceline.host.process import keep_to_one_cpu; worlds = sys.stdin.readline(); "
              "os.listdir = lambda _: worlds.split()  # nobody else's\n"
              "keep_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()")
     worlds = [subprocess.Popen([sys.executable, "-c", world], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -384,7 +384,7 @@ def test_without_its_kernel_it_says_how_that_is_had(monkeypatch, tmp_path):
 def test_many_machines_run_side_by_side_on_the_cpus_that_nobody_else_keeps_to(clock, monkeypatch, name, said, others,
                                                                               workers):
     topology, told = load_topology(name).model_copy(update={"side_by_side": said}), []
-    monkeypatch.setattr(process, "_kept_to", lambda ours: dict.fromkeys(sorted(ours), others))
+    monkeypatch.setattr(process, "_pinned_counts", lambda ours: dict.fromkeys(sorted(ours), others))
     monkeypatch.setattr(clock.calendar, "side_by_side", lambda tick, cpus: told.append(cpus))
     try:
         VirtualFabric(clock, topology, 1).create()

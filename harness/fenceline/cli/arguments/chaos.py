@@ -82,7 +82,7 @@ def _add_machines(parser: argparse.ArgumentParser, *, by_schedule: bool = False)
     parser.set_defaults(makes_network=True)
     parser.add_argument(
         "--driver",
-        choices=drivers.names(),
+        choices=drivers.driver_names(),
         default=None if by_schedule else drivers.AUTO,
         help="where machines come from (default: " + ("the schedule's)" if by_schedule else "auto)"),
     )
@@ -265,7 +265,7 @@ def _add_worker(commands: Commands) -> None:
     )
     worker.add_argument("--clusters", type=positive, default=1, metavar="N", help="side by side (default: 1)")
     worker.add_argument(
-        "--driver", choices=drivers.names(), default=drivers.AUTO, help="where machines come from (default: auto)"
+        "--driver", choices=drivers.driver_names(), default=drivers.AUTO, help="where machines come from (default: auto)"
     )
     worker.add_argument("--name", help="what to call it (default: the host's name)")
     worker.add_argument(

@@ -34,7 +34,7 @@ def add_cluster(commands: Commands) -> None:
     add_topology(up)
     up.add_argument(
         "--driver",
-        choices=drivers.names(),
+        choices=drivers.driver_names(),
         default=drivers.AUTO,
         help="where machines come from (default: auto: libvirt where KVM works, else uml)",
     )

@@ -100,9 +100,9 @@ def _serve_pipe() -> int:
 
 def _prepare_host() -> None:
     from fenceline.cli.commands.chaos import reap_dead
-    from fenceline.host.info import Host
+    from fenceline.machines.doctor.host_info import HostInfo
 
-    if Host().image() is None:
+    if HostInfo().image() is None:
         raise HostError("this host has no guest image: fenceline image build")
     reap_dead()  # the machines of an earlier worker that was killed
 

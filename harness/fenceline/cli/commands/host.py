@@ -13,11 +13,11 @@ from fenceline.lab import control
 
 def doctor(args: argparse.Namespace) -> int:
     """Prints what this host can do and what is missing."""
-    from fenceline.host.doctor import examine, report
-    from fenceline.host.info import Host
+    from fenceline.machines.doctor.report import examine, format_report
+    from fenceline.machines.doctor.host_info import HostInfo
 
-    found = examine(Host())
-    print(report(found))
+    found = examine(HostInfo())
+    print(format_report(found))
     return 0 if found.is_ready else 1
 
 
@@ -98,18 +98,18 @@ def image_key(args: argparse.Namespace) -> int:
 def kernel_build(args: argparse.Namespace) -> int:
     """Builds the kernel of machines in virtual time unless it is cached."""
     from fenceline.core.progress import Progress
-    from fenceline.machines.kinds import compiling
+    from fenceline.machines.kinds import kernel_compiler
 
-    kernel = compiling().compile_kernel(Progress(say))
+    kernel = kernel_compiler().compile_kernel(Progress(say))
     print(f"path:   {kernel.binary}\nsource: {kernel.source}\nkey:    {kernel.recipe}")
     return 0
 
 
 def kernel_path(args: argparse.Namespace) -> int:
     """Prints where the kernel of machines in virtual time is."""
-    from fenceline.machines.kinds import compiling
+    from fenceline.machines.kinds import kernel_compiler
 
-    kind = compiling()
+    kind = kernel_compiler()
     kernel = kind.compiled_kernel()
     if kernel is None:
         raise HostError(f"the kernel {kind.kernel_key()} is not in the cache; build it: fenceline kernel build")
@@ -119,9 +119,9 @@ def kernel_path(args: argparse.Namespace) -> int:
 
 def kernel_key(args: argparse.Namespace) -> int:
     """Prints the key of the kernel's recipe of this installation."""
-    from fenceline.machines.kinds import compiling
+    from fenceline.machines.kinds import kernel_compiler
 
-    print(compiling().kernel_key())
+    print(kernel_compiler().kernel_key())
     return 0
 
 

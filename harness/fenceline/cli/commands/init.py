@@ -60,7 +60,7 @@ def init(args: argparse.Namespace) -> int:
 
 
 def _filled(text: str) -> str:
-    from fenceline.host.info import host_packages
+    from fenceline.machines.doctor.host_info import host_packages
 
     return text.replace("@VERSION@", version(DISTRIBUTION)).replace("@PACKAGES@", " ".join(host_packages()))
 

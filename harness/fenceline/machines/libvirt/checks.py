@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from fenceline.host.checks import Check, State, program
-from fenceline.host.info import Host
+from fenceline.machines.doctor.checks import Check, State, program_check
+from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.libvirt.kvm import DEVICE, EMULATOR, kvm_usable
 
 _NAME = "libvirt"
 
 
-def kvm(host: Host) -> Check:
+def kvm(host: HostInfo) -> Check:
     """KVM makes QEMU machines fast; without it they are emulated."""
     if not host.exists(DEVICE):
         return Check("KVM", State.NOTE, "no /dev/kvm: QEMU machines are emulated (TCG), UML is faster")
@@ -23,8 +23,8 @@ def kvm(host: Host) -> Check:
 
 
 CHECKS = (
-    program("libvirtd", "libvirt-daemon", "runs QEMU machines", _NAME),
-    program(EMULATOR, "qemu-system-x86", "runs QEMU machines", _NAME),
-    program("qemu-img", "qemu-utils", "makes QEMU machines' disks", _NAME),
+    program_check("libvirtd", "libvirt-daemon", "runs QEMU machines", _NAME),
+    program_check(EMULATOR, "qemu-system-x86", "runs QEMU machines", _NAME),
+    program_check("qemu-img", "qemu-utils", "makes QEMU machines' disks", _NAME),
     kvm,
 )

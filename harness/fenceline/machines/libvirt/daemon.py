@@ -22,8 +22,8 @@ from fenceline.core.errors import HostError, MachineError
 from fenceline.core.places import cache_dir, search_path
 from fenceline.core.qemu import QEMU_CONF
 from fenceline.journal.journal import Journal
-from fenceline.machines import process
-from fenceline.machines.console import file_end
+from fenceline.host import process
+from fenceline.machines.console import last_lines
 from fenceline.machines.fabric import Fabric
 from fenceline.machines.libvirt.sandboxed import ensure_wrapper
 
@@ -150,7 +150,7 @@ class Libvirtd:
         It starts some for that, and waits up to 40 s for each that has ended and was not reaped: that is up to us, who
         adopted them.
         """
-        with process.reaping("qemu-system-x86_64"):
+        with process.reaping_orphans("qemu-system-x86_64"):
             connection.getDomainCapabilities(str(self.emulator), "x86_64", None, kind)
 
     def _make_files(self) -> Path:
@@ -173,7 +173,7 @@ class Libvirtd:
         socket = self.folder / "run/libvirt-sock"
         while not socket.exists():
             if self._process.poll() is not None or HOST_CLOCK.now() > deadline:
-                raise HostError("libvirtd does not start", file_end(self._log, "log"))
+                raise HostError("libvirtd does not start", last_lines(self._log, "log"))
             HOST_CLOCK.sleep(0.01)
 
     def qemu_pid(self, domain: str) -> int:
@@ -190,7 +190,7 @@ class Libvirtd:
 
     def qemu_log(self, domain: str) -> str:
         """The end of what QEMU said of ``domain``, for an error's detail."""
-        return file_end(self.folder / "log/qemu" / f"{domain}.log", "log")
+        return last_lines(self.folder / "log/qemu" / f"{domain}.log", "log")
 
     def stop(self) -> None:
         """Ends it and every process that it started, and removes its folder. May be repeated.

@@ -1,29 +1,29 @@
-"""What the rest must know of machines from libvirt."""
+"""Registers the libvirt driver."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from fenceline.machines.kinds import DRIVERS, RealTime
+from fenceline.machines.kinds import DRIVERS, RealTimeKind
 
 if TYPE_CHECKING:
-    from fenceline.host.checks import Check
-    from fenceline.host.info import Host
+    from fenceline.machines.doctor.checks import Check
+    from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.machines.image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
 
-_KERNEL = "linux-image-"
+_KERNEL_PACKAGE_PREFIX = "linux-image-"
 
 
-class Libvirt(RealTime):
-    """See ``DriverKind`` and ``LeavesThings``. Without KVM it only emulates: then it must be named, or a libvirt be
-    given by its URI."""
+class Libvirt(RealTimeKind):
+    """See ``DriverKind`` and ``HasUndoActions``. It is selected automatically only with working KVM or a libvirt URI.
+    """
 
     name = "libvirt"
     title = "libvirt machines"
-    panics_by = ""
-    entries = frozenset({"domain"})
+    panic_program = ""
+    entry_kinds = frozenset({"domain"})
     boots_disks = True
 
     def preference(self, uri: str | None) -> int:
@@ -32,19 +32,19 @@ class Libvirt(RealTime):
         from fenceline.machines.libvirt.kvm import kvm_usable
         if uri:
             return 2
-        if rootless.is_inside():  # a libvirtd of its own wants the host's root
+        if rootless.is_inside():  # a private libvirtd needs real root
             return 0
         image = find_image()
         return 2 if image is not None and kvm_usable(image)[0] else 0
 
     def kernel(self, image: GuestImage) -> str:
-        return next((name.removeprefix(_KERNEL) for name in image.versions() if name.startswith(_KERNEL)), "")
+        return next((name.removeprefix(_KERNEL_PACKAGE_PREFIX) for name in image.versions() if name.startswith(_KERNEL_PACKAGE_PREFIX)), "")
 
-    def checks(self) -> Sequence[Callable[[Host], Check]]:
+    def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         from fenceline.machines.libvirt.checks import CHECKS
         return CHECKS
 
-    def works_as(self, checks: Iterable[Check]) -> str:
+    def describe_mode(self, checks: Iterable[Check]) -> str:
         accelerated = any(check.name == "KVM" and check.state == "OK" for check in checks)
         return f"{self.name} ({'kvm' if accelerated else 'tcg'})"
 

@@ -17,9 +17,9 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.wait import Deadline
 from fenceline.host.sandbox import Sandbox, program_pid
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.machines.base import MachineBase
-from fenceline.machines.console import FileTail, why_ended
+from fenceline.machines.console import FileTail, shutdown_reason
 from fenceline.machines.image import GuestImage
 from fenceline.machines.libvirt.domain import DomainSettings, domain_xml, interface_xml, is_plugged
 from fenceline.machines.libvirt.kvm import DEVICE
@@ -95,7 +95,7 @@ class LibvirtMachine(MachineBase):
             stamp = self.context.clock.now_ns()
             if self._start_flags:
                 self.run.domain.resume()
-        self.tell("power.on", stamp)
+        self.emit("power.on", stamp)
 
     @property
     def _start_flags(self) -> int:
@@ -149,7 +149,7 @@ class LibvirtMachine(MachineBase):
 
     def _created(self, create: Callable[[], libvirt.virDomain]) -> libvirt.virDomain:
         """What ``create`` makes, as soon as libvirt has given the name free: it tells of an end a little earlier."""
-        deadline = Deadline(HOST_CLOCK, process.PATIENCE)
+        deadline = Deadline(HOST_CLOCK, process.SIGNAL_TIMEOUT_S)
         while True:
             try:
                 return create()
@@ -173,14 +173,14 @@ class LibvirtMachine(MachineBase):
                 yield
         except BaseException:
             if self.run is not None:
-                self._cut()
-                self._forget()
+                self._cut_power()
+                self._clean_up_boot()
             raise
 
     def _has_power(self) -> bool:
         return self.run is not None
 
-    def _cut(self) -> int:
+    def _cut_power(self) -> int:
         run = self.run
         if run.pid is not None:
             # libvirt's own destroy asks QEMU to quit, which flushes, and waits for it
@@ -194,7 +194,7 @@ class LibvirtMachine(MachineBase):
                 run.domain.destroy()
         return stamp
 
-    def _new_system(self, image: GuestImage) -> None:
+    def _replace_system(self, image: GuestImage) -> None:
         self.overlay.unlink(missing_ok=True)  # made anew by the next start
 
     def _wait_until_forgotten(self) -> None:
@@ -209,7 +209,7 @@ class LibvirtMachine(MachineBase):
                     raise MachineError(f"libvirt does not notice that {self.name} is off: {error}") from error
         self.last = None
 
-    def _forget(self) -> None:
+    def _clean_up_boot(self) -> None:
         run = self.run
         while run.entries:  # what it had in the journal has gone with its process
             self.context.journal.done(run.entries.pop())
@@ -232,20 +232,20 @@ class LibvirtMachine(MachineBase):
         """By a non-maskable interrupt, which ``unknown_nmi_panic`` makes fatal; power goes when the kernel has said
         that it panicked, so the machine is off afterwards, as one of UML is."""
         with self.lock:
-            self._must_be_able_to_panic()
+            self._require_running()
             run = self.run
             console = FileTail(self.spec.console)
             with machine_errors(f"{self.name} can't be given an NMI"):
                 run.domain.injectNMI()
             limit = _PANIC_LIMIT * self.host.slowdown
             deadline = Deadline(self.context.clock, limit)
-            while not (run.panicked.wait(0.02) or console.says(_PANIC_WORDS)):
+            while not (run.panicked.wait(0.02) or console.contains(_PANIC_WORDS)):
                 if run.gone.is_set():
                     break
                 if deadline.has_passed:
                     raise MachineError(f"{self.name} did not panic within {limit:g} s of an NMI: "
                                        "is kernel.unknown_nmi_panic off in the guest?")
-            self._ended("panic", self._cut())
+            self._record_power_off("panic", self._cut_power())
 
     def processes(self) -> tuple[int, ...]:
         run = self.run
@@ -285,8 +285,8 @@ class LibvirtMachine(MachineBase):
             if self.run is not run:
                 return
             if why == "panic":  # its CPUs may still spin
-                stamp = self._cut()
-            self._ended(why_ended(run.console, why) if why == "crash" else why, stamp)
+                stamp = self._cut_power()
+            self._record_power_off(shutdown_reason(run.console, why) if why == "crash" else why, stamp)
 
     def reset_itself(self, run: Boot) -> None:
         """libvirt says that the guest of ``run`` reset itself. What boots in that QEMU now is cut off and started anew,
@@ -294,8 +294,8 @@ class LibvirtMachine(MachineBase):
         with self.lock:
             if self.run is not run:
                 return
-            why = why_ended(run.console, "sysrq")
-            self._ended(why, self._cut())
+            why = shutdown_reason(run.console, "sysrq")
+            self._record_power_off(why, self._cut_power())
             with contextlib.suppress(HostError, MachineError):  # the machine stays off, which is told
                 self.start()
 

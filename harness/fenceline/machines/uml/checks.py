@@ -1,12 +1,12 @@
-"""What machines from User-Mode Linux need of a host."""
+"""The host checks of the UML driver."""
 
 from __future__ import annotations
 
-from fenceline.host.checks import program
+from fenceline.machines.doctor.checks import program_check
 
 _NAME = "uml"
 
 CHECKS = (
-    program("linux.uml", "user-mode-linux", "the kernel to fall back on if no newer one can be fetched"),
-    program("uml_mconsole", "uml-utilities", "makes UML machines panic", _NAME),
+    program_check("linux.uml", "user-mode-linux", "the fallback kernel if no newer one can be fetched"),
+    program_check("uml_mconsole", "uml-utilities", "makes UML machines panic", _NAME),
 )

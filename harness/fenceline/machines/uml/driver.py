@@ -15,7 +15,7 @@ from fenceline.core.places import search_path
 from fenceline.guest.base import seed_built_in
 from fenceline.guest.seed import Seed
 from fenceline.host.sandbox import Sandbox
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import FileTail
 from fenceline.machines.image import GuestImage
@@ -94,7 +94,7 @@ class UmlMachine(MachineBase):
         pid = self._process.pid
         self._entry = self.context.journal.begin(
             "process", pid=pid, start_time=process.start_time(pid), group=True)
-        self.tell("power.on", stamp)
+        self.emit("power.on", stamp)
         threading.Thread(target=self._watch, args=(self._process,), daemon=True,
                          name=f"uml-{self.name}").start()
 
@@ -108,24 +108,24 @@ class UmlMachine(MachineBase):
                 return
             with contextlib.suppress(MachineError):
                 process.kill_group(started.pid)  # children of a kernel that died
-            self._kernel_ended(started.wait(), self._said)
+            self._handle_kernel_exit(started.wait(), self._said)
 
     def _has_power(self) -> bool:
         return self._process is not None
 
-    def _cut(self) -> int:
+    def _cut_power(self) -> int:
         process.kill_group(self._process.pid)
         stamp = self.context.clock.now_ns()
         self._process.wait()
         return stamp
 
-    def _forget(self) -> None:
+    def _clean_up_boot(self) -> None:
         self._process = None
         if self._entry is not None:
             self.context.journal.done(self._entry)
             self._entry = None
 
-    def _new_system(self, image: GuestImage) -> None:
+    def _replace_system(self, image: GuestImage) -> None:
         self._written.unlink(missing_ok=True)
 
     def _suspend(self) -> None:
@@ -136,12 +136,12 @@ class UmlMachine(MachineBase):
 
     def panic(self) -> None:
         with self.lock:
-            self._must_be_able_to_panic()
+            self._require_running()
             said = self._sysrq("c")
             # a kernel that panicked does not answer any more, so only its end tells that it did
             if not process.wait_exit(self._process.pid, 10):
                 raise MachineError(f"{self.name} did not panic within 10 s: {said or 'no answer from uml_mconsole'}")
-            self._ended("panic", self._cut())
+            self._record_power_off("panic", self._cut_power())
 
     def _sysrq(self, letter: str) -> str:
         if not shutil.which("uml_mconsole", path=search_path()):

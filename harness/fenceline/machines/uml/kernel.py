@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.machines.debs import SUITE, private_apt, run_logged
-from fenceline.machines.kinds import compiling
+from fenceline.machines.kinds import kernel_compiler
 from fenceline.machines.uml.proof import UmlKernelError, prove
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ def kernel_for(image: GuestImage) -> UmlKernel:
     debians = kernel_in(image)
     if not is_own_wanted():
         return debians
-    own = compiling().compiled_kernel()
+    own = kernel_compiler().compiled_kernel()
     if own is None:
         raise HostError(f"{CHOICE}={_OWN}: it is not built yet: fenceline kernel build (10 to 30 minutes, once)")
     return replace(debians, binary=own.binary, version=f"{own.source} {own.recipe}", package="", source=_OWN,

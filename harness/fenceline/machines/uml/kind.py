@@ -1,4 +1,4 @@
-"""What the rest must know of machines from User-Mode Linux."""
+"""Registers the User-Mode Linux driver."""
 
 from __future__ import annotations
 
@@ -6,21 +6,21 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.machines.kinds import DRIVERS, ImageKernel, RealTime
+from fenceline.machines.kinds import DRIVERS, ImageKernel, RealTimeKind
 
 if TYPE_CHECKING:
-    from fenceline.host.checks import Check
-    from fenceline.host.info import Host
+    from fenceline.machines.doctor.checks import Check
+    from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.machines.image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
 
 
-class Uml(RealTime):
-    """See ``DriverKind`` and ``BootsOwnKernel``. It runs wherever Fenceline does, faster than what is emulated."""
+class Uml(RealTimeKind):
+    """See ``DriverKind`` and ``BootsOwnKernel``. UML runs on every supported host, and is faster than emulation."""
 
     name = "uml"
     title = "User-Mode Linux"
-    panics_by = "uml_mconsole"
+    panic_program = "uml_mconsole"
     recipe = ""
 
     def preference(self, uri: str | None) -> int:
@@ -30,11 +30,11 @@ class Uml(RealTime):
         from fenceline.machines.uml.kernel import kernel_for
         return kernel_for(image).version
 
-    def put_kernel(self, folder: Path, final: Path, log: Path, say: Callable[[str], None]) -> ImageKernel:
+    def install_kernel(self, folder: Path, final: Path, log: Path, progress: Callable[[str], None]) -> ImageKernel:
         from fenceline.machines.uml.kernel import FOLDER, fetch_uml_kernel
-        say("fetching the newest UML kernel")
-        kernel = fetch_uml_kernel(folder / FOLDER, final / FOLDER, log, say)
-        say(f"UML kernel {kernel.version} from {kernel.source}, {'seccomp' if kernel.seccomp else 'ptrace'} mode")
+        progress("fetching the newest UML kernel")
+        kernel = fetch_uml_kernel(folder / FOLDER, final / FOLDER, log, progress)
+        progress(f"UML kernel {kernel.version} from {kernel.source}, {'seccomp' if kernel.seccomp else 'ptrace'} mode")
         return ImageKernel(kernel.version, folder / FOLDER / "modules", {
             "uml_kernel_version": kernel.version, "uml_is_seccomp": kernel.seccomp, "uml_package": kernel.package,
             "uml_source": kernel.source})
@@ -48,11 +48,11 @@ class Uml(RealTime):
         kernel = kernel_in(image)
         return f"UML {kernel.version} ({'seccomp' if kernel.seccomp else 'ptrace: slow'})"
 
-    def checks(self) -> Sequence[Callable[[Host], Check]]:
+    def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         from fenceline.machines.uml.checks import CHECKS
         return CHECKS
 
-    def works_as(self, checks: Iterable[Check]) -> str:
+    def describe_mode(self, checks: Iterable[Check]) -> str:
         return self.name
 
     def make(self, context: DriverContext, uri: str | None) -> Driver:

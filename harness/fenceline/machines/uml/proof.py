@@ -10,7 +10,7 @@ from pathlib import Path
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
-from fenceline.machines.process import signal_group, wait_exit
+from fenceline.host.process import signal_group, wait_exit
 
 BOOT_LIMIT = 30.0  # seconds that the kernel may take to look for its root
 #: What must be there, as a module or built in: iSCSI both ways, DRBD, NFS, the lock manager and its file systems.

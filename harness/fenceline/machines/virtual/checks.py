@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from fenceline.host.checks import Check, State
-from fenceline.host.info import Host
+from fenceline.machines.doctor.checks import Check, State
+from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.virtual.build import TOOLS, find_kernel
 
 
-def kernel(host: Host) -> Check:
+def kernel(host: HostInfo) -> Check:
     """Their kernel, which is compiled once."""
     found = find_kernel()
     if found is not None:

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import MachineError
 from fenceline.core.poller import Poller
-from fenceline.machines.process import keep_to_one_cpu, spare_cpus
+from fenceline.host.process import pin_to_one_cpu, spare_cpus
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.switch import LATENCY
 
@@ -177,7 +177,7 @@ class VirtualClock:
         at a time, and from one CPU to another the turn takes twice as long. Machines that are to run
         ``side_by_side`` get further CPUs, where the host has some to spare; either way their interrupts wait up to
         ``STRETCH``. From the main thread."""
-        self._cpus = keep_to_one_cpu()
+        self._cpus = pin_to_one_cpu()
         if side_by_side:
             self.calendar.side_by_side(STRETCH, spare_cpus(self._cpus)[:_MORE_CPUS])
 

@@ -9,9 +9,9 @@ from pathlib import Path
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import FencelineError, MachineError
 from fenceline.guest.seed import Seed
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.machines.base import MachineBase
-from fenceline.machines.console import SOFTDOG_FIRES, FileTail
+from fenceline.machines.console import SOFTDOG_MESSAGE, FileTail
 from fenceline.machines.image import GuestImage
 from fenceline.machines.protocol import DriverContext, MachineSpec, Power
 from fenceline.machines.virtual.build import VirtualKernel
@@ -91,7 +91,7 @@ class VirtualMachine(MachineBase):
                               lambda: self._gone(self._boots))
         pid = self._kernel.pid
         self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
-        self.tell("power.on", stamp)
+        self.emit("power.on", stamp)
         self._look_at_watchdog(self._boots)
 
     def _look_at_watchdog(self, boot: int, had_fired: bool = False) -> None:
@@ -99,7 +99,7 @@ class VirtualMachine(MachineBase):
         kernel hang ("BUG: scheduling while atomic") in place of ending. Who says so and is there still is reset."""
         if boot != self._boots or self._kernel.place is None:
             return
-        fired = self._said.says(SOFTDOG_FIRES)
+        fired = self._said.contains(SOFTDOG_MESSAGE)
         if fired and had_fired:
             self._clock.thread(lambda: self._reset_hung(boot), f"watchdog-{self.name}")
         else:
@@ -121,17 +121,17 @@ class VirtualMachine(MachineBase):
                 return
             status = self._kernel.reap()
             self._lose_caches()
-            self._kernel_ended(status, self._said, "panic" if self._panics else "crash")
+            self._handle_kernel_exit(status, self._said, "panic" if self._panics else "crash")
 
     def _has_power(self) -> bool:
         return self._kernel.pid is not None
 
-    def _cut(self) -> int:
+    def _cut_power(self) -> int:
         self._kernel.power_off()
         self._lose_caches()
         return self._clock.now_ns()
 
-    def _forget(self) -> None:
+    def _clean_up_boot(self) -> None:
         self.line.gone()
         self._stream.end()
         if self._entry is not None:
@@ -144,18 +144,18 @@ class VirtualMachine(MachineBase):
         found = [disk.lose_cache(written, f"{self._seed} {self._boots}") for disk in self._kernel.disks()]
         if written:
             lost, kept = (sum(counts) for counts in zip(*found, strict=True))
-            self.tell("disk.torn", self._clock.now_ns(), lost=lost, written=kept)
+            self.emit("disk.torn", self._clock.now_ns(), lost=lost, written=kept)
 
-    def tear(self, written: float) -> None:
+    def tear_writes(self, written: float) -> None:
         with self.lock:
-            self._must_have_power()
+            self._require_power()
             self._written = written
             self.power_off()
 
-    def spoil(self, disk: int, sectors: range) -> None:
+    def fail_sectors(self, disk: int, sectors: range) -> None:
         self._kernel.disks()[_OWN_DISKS + disk].bad = sectors
 
-    def _new_system(self, image: GuestImage) -> None:
+    def _replace_system(self, image: GuestImage) -> None:
         self._media[0].close()
         self._media[0] = self.disk(0).medium = Medium(image.rootfs)
 
@@ -172,22 +172,22 @@ class VirtualMachine(MachineBase):
     def _continue(self) -> None:
         self._clock.calendar.resume(self._kernel.place)
 
-    def slow(self, slowness: float) -> None:
+    def slow_down(self, slowness: float) -> None:
         self._kernel.slow(slowness)
 
-    def _must_have_power(self) -> None:
+    def _require_power(self) -> None:
         if self._kernel.place is None:  # it is about to be told that its kernel ended
             raise MachineError(f"{self.name} is off")
 
     def panic(self) -> None:
-        self._must_be_able_to_panic()
+        self._require_running()
         boot, self._panics = self._boots, True
         with contextlib.suppress(FencelineError):  # a kernel that panicked does not answer
             ConsoleSession(self.line).run("echo c >/proc/sysrq-trigger", within=_PANIC_WITHIN, check=False)
         with self.lock:
             self._panics = False
             if self._boots == boot and self._kernel.pid is not None:
-                self._ended("panic", self._cut())
+                self._record_power_off("panic", self._cut_power())
 
     def power(self) -> Power:
         # without the lock: who holds it may wait for his turn in this world, and who asks may have it

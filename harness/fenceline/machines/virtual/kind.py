@@ -1,4 +1,4 @@
-"""What the rest must know of machines in virtual time."""
+"""Registers the virtual-time driver."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from fenceline.machines.kinds import DRIVERS
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
-    from fenceline.host.checks import Check
-    from fenceline.host.info import Host
+    from fenceline.machines.doctor.checks import Check
+    from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.journal.journal import Journal
     from fenceline.machines.image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
@@ -20,21 +20,23 @@ if TYPE_CHECKING:
 
 
 class Virtual:
-    """See ``DriverKind`` and ``CompilesKernel``. Only where it is named: its times are not a host's, and no figure is
-    mixed with theirs."""
+    """See ``DriverKind`` and ``CompilesKernel``.
+
+    It is never selected automatically, because its measurements are not comparable with those in real time.
+    """
 
     name = "virtual"
     title = "machines in virtual time"
     has_bridges = False
     has_own_time = True
-    panics_by = ""
+    panic_program = ""
 
     def preference(self, uri: str | None) -> int:
         return 0
 
     def kernel(self, image: GuestImage) -> str:
-        found = self.compiled_kernel()
-        return f"{found.source} {found.recipe}" if found else ""
+        built = self.compiled_kernel()
+        return f"{built.source} {built.recipe}" if built else ""
 
     def compile_kernel(self, progress: Callable[[str], None]) -> VirtualKernel:
         from fenceline.machines.virtual.build import ensure_kernel
@@ -57,31 +59,31 @@ class Virtual:
         from fenceline.machines.virtual.fabric import VirtualFabric
         return VirtualFabric(clock, topology, clock.seed)
 
-    def checks(self) -> Sequence[Callable[[Host], Check]]:
+    def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         from fenceline.machines.virtual.checks import CHECKS
         return CHECKS
 
-    def works_as(self, checks: Iterable[Check]) -> str:
+    def describe_mode(self, checks: Iterable[Check]) -> str:
         return self.name
 
     def make(self, context: DriverContext, uri: str | None) -> Driver:
         from fenceline.machines.virtual.driver import VirtualDriver
         kernel = self.compiled_kernel()
-        if kernel is None:  # it is compiled before the world begins: that keeps to one CPU
+        if kernel is None:  # compiling must happen before the simulation pins this process to one CPU
             raise HostError("the virtual machines' kernel is not built yet: fenceline kernel build (10 to 30 minutes, "
                             "once)")
-        lacking = lacks(context.fabric.topology, kernel.options())
-        if lacking:
-            raise HostError(f"{context.fabric.topology.name} can't run in virtual time: its kernel has no {lacking}: "
+        missing = missing_kernel_feature(context.fabric.topology, kernel.options())
+        if missing:
+            raise HostError(f"{context.fabric.topology.name} can't run in virtual time: its kernel has no {missing}: "
                             "try another --driver")
         return VirtualDriver(context, kernel, context.clock.seed)
 
 
-def lacks(topology: Topology, options: frozenset[str]) -> str:
-    """What ``topology`` needs of a kernel that has these ``options`` (CONFIG_...) and it has not; "" if nothing."""
+def missing_kernel_feature(topology: Topology, options: frozenset[str]) -> str:
+    """Return a kernel feature that ``topology`` needs and ``options`` (CONFIG_...) lack, or an empty string."""
     nfs = topology.storage.nfs
-    mounts = (nfs is not None and nfs.version == "4.2") or any(one.client for one in topology.services.values())
-    if mounts and "CONFIG_NFS_V4_2" not in options:
+    needs_nfs_4_2 = (nfs is not None and nfs.version == "4.2") or any(service.client for service in topology.services.values())
+    if needs_nfs_4_2 and "CONFIG_NFS_V4_2" not in options:
         return "NFS 4.2 (CONFIG_NFS_V4_2)"
     return ""
 

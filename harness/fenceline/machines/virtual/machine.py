@@ -10,7 +10,7 @@ from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
 from fenceline.host.sandbox import Sandbox, program_pid
-from fenceline.machines import process
+from fenceline.host import process
 from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.disk import Disk
@@ -125,7 +125,7 @@ class Kernel:
         if ended is None:
             return 0
         try:
-            status = ended.wait(process.PATIENCE)
+            status = ended.wait(process.SIGNAL_TIMEOUT_S)
         except subprocess.TimeoutExpired as error:
             raise MachineError(f"the kernel of {self.name} hung up and did not end") from error
         with contextlib.suppress(MachineError):

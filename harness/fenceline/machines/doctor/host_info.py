@@ -1,4 +1,4 @@
-"""What ``fenceline doctor`` asks of the host: quick looks that change nothing."""
+"""Read-only queries about the host, for ``fenceline doctor``."""
 
 from __future__ import annotations
 
@@ -16,50 +16,50 @@ from fenceline.host import rootless, sandbox
 from fenceline.journal.journal import state_dir
 from fenceline.machines.image import GuestImage, find_image
 
-_YOUNG = 2.0  # s: a journal this young may not be locked by its owner yet
+_LOCK_GRACE_S = 2.0  # the owner of a younger journal may not have locked it yet
 
 
 def host_packages() -> list[str]:
-    """The Debian packages that a host needs for all that Fenceline can do."""
+    """Return the Debian packages that a host needs for all features of Fenceline."""
     lines = Path(__file__).with_name("packages.txt").read_text(encoding="utf-8").splitlines()
     return [line for line in lines if not line.startswith("#")]
 
 
-class Host:
-    """What the checks ask of the host. Tests have another one."""
+class HostInfo:
+    """The facts about the host that the checks use. Tests substitute a fake."""
 
     def euid(self) -> int:
         return os.geteuid()
 
-    def without_root(self) -> list[str]:
-        """What keeps an ordinary user from running clusters here."""
-        return rootless.hindrances()
+    def rootless_obstacles(self) -> list[str]:
+        """Return the reasons why an ordinary user cannot run clusters here."""
+        return rootless.obstacles()
 
     def sandbox_problem(self) -> str:
-        """Why the sandbox does not work here, with the remedy; "" if it does."""
+        """Return why the sandbox does not work here, with the remedy, or an empty string."""
         return sandbox.sandbox_problem()
 
-    def has_many_ids(self) -> bool:
-        """Whether an ordinary user may build the guest image here."""
-        return rootless.has_many_ids()
+    def has_subordinate_ids(self) -> bool:
+        """Return whether the user has the subordinate ids that building the guest image requires."""
+        return rootless.has_subordinate_ids()
 
     def capabilities(self) -> int:
-        """The effective capabilities, as a bit mask."""
+        """Return the effective capabilities as a bit mask."""
         return rootless.capabilities()
 
     def which(self, program: str) -> str | None:
-        # system programs too, even if they are not in this login's PATH
+        # Include system programs, even if this login's PATH does not.
         return shutil.which(program, path=search_path())
 
     def read(self, path: str) -> str:
-        """The text of a file; "" where it can't be read."""
+        """Return the text of a file, or an empty string if it cannot be read."""
         try:
             return Path(path).read_text(errors="replace")
         except OSError:
             return ""
 
-    def open_tun(self) -> str:
-        """Why /dev/net/tun can't be opened; "" if it can."""
+    def tun_problem(self) -> str:
+        """Return why /dev/net/tun cannot be opened, or an empty string."""
         try:
             os.close(os.open("/dev/net/tun", os.O_RDWR | os.O_CLOEXEC))
         except OSError as error:
@@ -72,8 +72,8 @@ class Host:
     def exists(self, path: Path) -> bool:
         return path.exists()
 
-    def free(self, path: Path) -> int:
-        """Bytes free where ``path`` is or would be; -1 where nothing can be written."""
+    def free_bytes(self, path: Path) -> int:
+        """Return the free bytes on the file system that holds or would hold ``path``, or -1 if it is not writable."""
         while not path.exists():
             path = path.parent
         return shutil.disk_usage(path).free if os.access(path, os.W_OK) else -1
@@ -88,33 +88,33 @@ class Host:
         return len(os.sched_getaffinity(0))
 
     def has_module(self, name: str) -> bool:
-        """Whether the host's kernel has ``name``, built in, loaded or to be loaded."""
+        """Return whether the kernel module ``name`` is built in, loaded or loadable."""
         folder = f"/lib/modules/{platform.release()}"
         return Path("/sys/module", name).is_dir() or any(
             f"/{name}.ko" in self.read(f"{folder}/{file}") for file in ("modules.builtin", "modules.dep")
         )
 
     def dead_journals(self) -> list[str]:
-        """Journals that no living run holds."""
-        found = []
+        """Return the names of the journals that no live run has locked."""
+        names = []
         for path in sorted((state_dir() / "journal").glob("*.jsonl")):
             try:
-                if time.time() - path.stat().st_ctime < _YOUNG:
+                if time.time() - path.stat().st_ctime < _LOCK_GRACE_S:
                     continue
                 fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
             except OSError:
                 continue
             try:
                 fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)
-                found.append(path.stem)
+                names.append(path.stem)
             except BlockingIOError:
                 pass
             finally:
                 os.close(fd)
-        return found
+        return names
 
     def requirements(self) -> list[str] | None:
-        """What Fenceline declares to need of Python packages; None if it is not installed as a package."""
+        """Return Fenceline's declared Python dependencies, or None if it is not installed as a package."""
         try:
             return [text for text in importlib.metadata.requires(DISTRIBUTION) or [] if "extra ==" not in text]
         except importlib.metadata.PackageNotFoundError:
