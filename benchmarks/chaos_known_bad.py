@@ -39,7 +39,7 @@ from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import say
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
-from fenceline.faults.samples import drawn
+from fenceline.faults.samples import chaos_samples
 from fenceline.judge.verdict import load_run
 from fenceline.model.cost import Impact
 from fenceline.model.documents import parse_yaml
@@ -71,7 +71,7 @@ class Mistake:
     @property
     def never_drawn(self) -> list[str]:
         """The faults that it needs, and no night has."""
-        return [action.fault for action in self.shown.actions if not drawn(FAULTS[action.fault])]
+        return [action.fault for action in self.shown.actions if not chaos_samples(FAULTS[action.fault])]
 
     def take(self, schedule: Schedule, outcome: Outcome) -> None:
         """Notes the ``outcome`` of ``schedule``, if that is of its night."""

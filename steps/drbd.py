@@ -25,7 +25,7 @@ def _split_brain(drbd: str):
 @needs("DRBD resource {drbd}")
 def split_brain_repaired(context: ScenarioContext, drbd: str, node: str) -> None:
     victim = context.node(node)
-    forced = [active for active in context.cluster.faults.in_force("drbd-split-brain")
+    forced = [active for active in context.cluster.faults.active_by_name("drbd-split-brain")
               if active.fault.resource == drbd and active.fault.node == victim]
     if forced:
         context.faults.heal("drbd-split-brain", node=victim, resource=drbd)

@@ -12,7 +12,7 @@ from textwrap import wrap
 from typing import Any
 
 from fenceline.faults import FAULTS
-from fenceline.faults.samples import Cast, made, samples
+from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims, exemption_reason
 from fenceline.model import damage
 from fenceline.model.cost import Impact
@@ -30,7 +30,7 @@ def shipped() -> list[str]:
     return [name for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")]
 
 
-def excuses(cast: Cast, fault: Any) -> str:
+def excuses(cast: RoleMap, fault: Any) -> str:
     """What ``fault`` excuses, in one line."""
     topology, cost = cast.topology, fault.costs(cast.topology)
     found = [_demand(cast, cost) or "owed"]
@@ -55,26 +55,26 @@ def excuses(cast: Cast, fault: Any) -> str:
         nodes = frozenset(node for node, its in cost.fencing_slower if its == seconds)
         whose = _names(cast, nodes) if nodes < frozenset(topology.service_nodes) else "somebody"
         found.append(f"{seconds:g} s longer where {whose} is fenced")
-    return cast.written("; ".join(found))
+    return cast.with_roles("; ".join(found))
 
 
-def _names(cast: Cast, nodes: frozenset[str]) -> str:
+def _names(cast: RoleMap, nodes: frozenset[str]) -> str:
     return ", ".join(node for node in cast.nodes.values() if node in nodes)
 
 
-def _demand(cast: Cast, cost: Impact) -> str:
+def _demand(cast: RoleMap, cost: Impact) -> str:
     why = exemption_reason(cast.topology, cast.service, cost)
     return f"not owed ({why})" if why else ""
 
 
 def lines() -> Iterator[str]:
     """The table: for each sample what it excuses, and the topologies on which that is so."""
-    casts = {name: Cast(topology) for name, topology in topologies().items()}
+    casts = {name: RoleMap(topology) for name, topology in topologies().items()}
     for name in shipped():
         for sample in samples(FAULTS[name]):
             found: dict[str, list[str]] = {}
             for where, cast in casts.items():
-                fault = made(cast, name, sample)
+                fault = fault_from_sample(cast, name, sample)
                 if fault is not None:
                     found.setdefault(excuses(cast, fault), []).append(where)
             yield f"{name} {sample.partition('?')[0]}".rstrip().replace("{", "").replace("}", "")

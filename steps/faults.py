@@ -1,4 +1,4 @@
-"""When and Given: every fault, in the sentences of its own class (``fenceline.faults.says``)."""
+"""When and Given: every fault, in the sentences of its own class (``fenceline.faults.step_text``)."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from typing import Any
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.faults.base import make_fault
-from fenceline.faults.fitting import misfit, templates_of
+from fenceline.faults.compatibility import incompatibility, need_templates
 from fenceline.faults.parameters import NETWORK, types_of
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.scenario.scene import ScenarioContext
 from fenceline.steps.words import NUMBER, given, networks, parsers, when, word_pattern
 
@@ -54,7 +54,7 @@ def word(cls: type, name: str, kind: str) -> _Word:
         meant = dict((choice.split("=") * 2)[:2] for choice in kind.split("|"))
         return _Word(f"(?P<NAME>{'|'.join(map(re.escape, meant))})", lambda context, text: meant[text], said=True)
     if not kind:
-        kind = types_of(cls)[name].said if name in types_of(cls) else name
+        kind = types_of(cls)[name].placeholder_kind if name in types_of(cls) else name
     if kind not in _KINDS:
         raise TypeError(f"{cls.__name__}: in a sentence of the fault {cls.name!r}, <{name}> is no parameter: say of "
                         f"which kind it is, <{name}:KIND>, one of {', '.join(_KINDS)} or a|b")
@@ -66,12 +66,12 @@ def _escaped(text: str) -> str:
     return re.sub(r"[.^$*+?{}\[\]\\|()]", r"\\\g<0>", text)
 
 
-def regex(cls: type, says: Says, kind: str) -> str:
+def regex(cls: type, says: StepText, kind: str) -> str:
     """What is taken for the sentence ``says`` of ``cls``, said with ``kind``."""
-    return says.filled(kind, lambda name, of: word(cls, name, of).pattern.replace("NAME", name), _escaped) + "$"
+    return says.render(kind, lambda name, of: word(cls, name, of).pattern.replace("NAME", name), _escaped) + "$"
 
 
-def reads(cls: type, says: Says, kind: str) -> str:
+def reads(cls: type, says: StepText, kind: str) -> str:
     """The sentence ``says`` of ``cls``, said with ``kind``, as a person reads it: a second node is OTHER-NODE."""
     nodes: list[str] = []
 
@@ -81,15 +81,15 @@ def reads(cls: type, says: Says, kind: str) -> str:
             nodes.append(name)
             text = "OTHER-NODE" if nodes.index(name) else text
         return text
-    return says.filled(kind, read)
+    return says.render(kind, read)
 
 
-def _words(cls: type, says: Says, texts: dict[str, str]) -> dict[str, _Word]:
-    kinds = {name: of for kind in says.texts for name, of in says.words(kind)}
+def _words(cls: type, says: StepText, texts: dict[str, str]) -> dict[str, _Word]:
+    kinds = {name: of for kind in says.texts for name, of in says.placeholders(kind)}
     return {name: word(cls, name, kinds[name]) for name in texts}
 
 
-def parameters(cls: type, says: Says, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
+def parameters(cls: type, says: StepText, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
     """The parameters of ``cls`` that the sentence ``says`` gives, whose words are ``texts``."""
     words = {name: one.value(context, texts[name]) for name, one in _words(cls, says, texts).items()}
     return ({name: value for name, value in words.items() if name in types_of(cls)}
@@ -106,19 +106,19 @@ def _for_each_network(cls: type, given: dict[str, Any]) -> Iterator[dict[str, An
         yield given | {single[0]: name}
 
 
-def needed(cls: type, says: Says, texts: dict[str, str]) -> Iterator[str]:
+def needed(cls: type, says: StepText, texts: dict[str, str]) -> Iterator[str]:
     """What the fault of a sentence needs of the topology (``fenceline.stacks.offers``), as far as its ``texts`` say it
     by name."""
     literal = {name: one.value(None, texts[name]) for name, one in _words(cls, says, texts).items() if one.said}
-    for need in templates_of(cls):
+    for need in need_templates(cls):
         if {name for _, name, _, _ in string.Formatter().parse(need) if name} <= set(literal):
             yield need.format(**literal)
 
 
-def _signed(function: Callable[..., None], cls: type, says: Says, kind: str, faults: tuple[str, ...],
+def _signed(function: Callable[..., None], cls: type, says: StepText, kind: str, faults: tuple[str, ...],
             needs: Callable[[dict[str, str]], set[str]]) -> Callable[..., None]:
     """``function`` as pytest-bdd looks at it: with the sentence's words for parameters."""
-    named = [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in says.words(kind)]
+    named = [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in says.placeholders(kind)]
     context = inspect.Parameter("scene", inspect.Parameter.POSITIONAL_OR_KEYWORD)
     function.__signature__ = inspect.Signature([context, *named])
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
@@ -128,21 +128,21 @@ def _signed(function: Callable[..., None], cls: type, says: Says, kind: str, fau
         """Looks for whatever the ``texts`` name, and whether the fault fits it."""
         given = parameters(cls, says, context, texts)
         for one in _for_each_network(cls, given) if faults else ():
-            why = misfit(make_fault(cls.name, **one), context.cluster.topology)
+            why = incompatibility(make_fault(cls.name, **one), context.cluster.topology)
             if why:
                 raise FaultError(why)
     function.understand = understand
     return function
 
 
-def _injecting(cls: type, says: Says, kind: str) -> Callable[..., None]:
+def _injecting(cls: type, says: StepText, kind: str) -> Callable[..., None]:
     def step(context: ScenarioContext, **texts: str) -> None:
         for one in _for_each_network(cls, parameters(cls, says, context, texts)):
             context.faults.inject(cls.name, **one)
     return _signed(step, cls, says, kind, (cls.name,), lambda texts: set(needed(cls, says, texts)))
 
 
-def _healing(meant: list[tuple[type, Says]]) -> Callable[..., None]:
+def _healing(meant: list[tuple[type, StepText]]) -> Callable[..., None]:
     """The step of one sentence that may heal several faults."""
     def step(context: ScenarioContext, **texts: str) -> None:
         context.faults.heal_any([(cls.name, parameters(cls, says, context, texts)) for cls, says in meant])
@@ -153,7 +153,7 @@ def _healing(meant: list[tuple[type, Says]]) -> Callable[..., None]:
     return made
 
 
-def own(cls: type, what: str) -> tuple[Says, ...]:
+def own(cls: type, what: str) -> tuple[StepText, ...]:
     """The sentences ``what`` (``says``, ``heal_says``) of ``cls``: its own or its bases', but not those of another
     fault that it is made from."""
     for base in cls.__mro__:
@@ -166,7 +166,7 @@ def own(cls: type, what: str) -> tuple[Says, ...]:
 
 def steps() -> Iterator[tuple[str, str, Callable[..., None]]]:
     """Every step that the faults say: When or Given, its pattern, its function."""
-    healing: dict[str, list[tuple[type, Says]]] = {}
+    healing: dict[str, list[tuple[type, StepText]]] = {}
     for cls in FAULTS.values():
         for says in own(cls, "says"):
             for kind in says.texts:

@@ -17,7 +17,7 @@ def holder_into_standby(context: ScenarioContext, node: str) -> None:
 def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
     """Another than those that are lost or in standby."""
     name = context.node(node)
-    away = {active.fault.node for active in context.cluster.faults.in_force("standby")}
+    away = {active.fault.node for active in context.cluster.faults.active_by_name("standby")}
 
     def is_held() -> bool:
         held = context.state().holder(name)

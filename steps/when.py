@@ -31,7 +31,7 @@ def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None
 @injects("partition")
 def split_at_random(context: ScenarioContext, network: str, seed: str, seconds: str) -> None:
     topology = context.cluster.topology
-    context.faults.inject("partition", groups=shapes.at_random(topology.cluster_nodes, int(seed)),
+    context.faults.inject("partition", groups=shapes.random_groups(topology.cluster_nodes, int(seed)),
                         networks=networks(topology, network))
     context.clock.sleep(float(seconds))  # so long it lasts
     context.faults.heal("partition")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import re
 
-from fenceline.faults.site import Site
+from fenceline.faults.cluster_handle import ClusterHandle
 from tests.fakecluster import ROOT
 from tests.test_imports import MODULES, imported
 
@@ -59,4 +59,4 @@ def asked_of(name: str, text: str) -> set[str]:
 def test_faults_and_health_know_no_more_of_a_cluster_than_the_site():
     paths = [path for name, path in MODULES.items() if room(name) == "faults" or name == "fenceline.cluster.health"]
     asked = set().union(*(asked_of("cluster", path.read_text()) for path in paths))
-    assert {"topology", "session"} <= asked <= {name for name in {*vars(Site), *Site.__annotations__} if name[0] != "_"}
+    assert {"topology", "session"} <= asked <= {name for name in {*vars(ClusterHandle), *ClusterHandle.__annotations__} if name[0] != "_"}

@@ -86,7 +86,7 @@ STACKS.register("coffee", CoffeeHa)
 LOOK = '''
 import json, sys, yaml
 from fenceline.faults import make_fault
-from fenceline.faults.fitting import misfit
+from fenceline.faults.compatibility import misfit
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
 from fenceline.model.damage import patience_s
 from fenceline.stacks.base import make_stack

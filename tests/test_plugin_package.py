@@ -21,7 +21,7 @@ ROOT = PLUGIN.parents[1]
 CHECK = """
 import json
 from fenceline.faults import FAULTS, make_fault
-from fenceline.faults.fitting import misfit
+from fenceline.faults.compatibility import misfit
 from fenceline.judge.registry import PROMISES
 from fenceline.model.declared import DAEMONS
 from fenceline.model.load import TopologyError, load_topology, parse_topology, topology_schema

@@ -410,7 +410,7 @@ def _refuse_what_is_lacking(config: pytest.Config, scenario: object) -> None:
     Raises:
         NotJudged: the scenario needs a fault that this host can't inject: which, and what is lacking.
     """
-    from fenceline.faults.requirements import hindrances, place
+    from fenceline.faults.requirements import unmet_requirements, local_environment
     from fenceline.scenario.features import known_contexts
     from fenceline.scenario.needs import faults_of
     names = faults_of(scenario.steps, known_contexts())
@@ -418,8 +418,8 @@ def _refuse_what_is_lacking(config: pytest.Config, scenario: object) -> None:
         return
     where = config.stash.get(_PLACE, None)
     if where is None:
-        where = config.stash[_PLACE] = place(option(config, "driver"), option(config, "libvirt-uri"))
-    found = hindrances(names, where)
+        where = config.stash[_PLACE] = local_environment(option(config, "driver"), option(config, "libvirt-uri"))
+    found = unmet_requirements(names, where)
     if found:
         raise NotJudged("; ".join(found))
 

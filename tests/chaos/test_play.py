@@ -213,8 +213,8 @@ def test_a_cluster_that_fell_apart_before_any_fault_has_failed_all_the_same():
 
 
 def test_the_sentence_draws_plays_and_leaves_its_schedule(stage, tickle, tmp_path, monkeypatch):
-    monkeypatch.setattr("fenceline.chaos.play.place", lambda driver: None)
-    monkeypatch.setattr("fenceline.chaos.play.hindrances", lambda names, where: [])
+    monkeypatch.setattr("fenceline.chaos.play.local_environment", lambda driver: None)
+    monkeypatch.setattr("fenceline.chaos.play.unmet_requirements", lambda names, where: [])
     profile = tmp_path / "mine.yaml"
     profile.write_text("faults: {tickle: 1}\nrest: [100ms, 300ms]\nlasts: [100ms, 200ms]\nanchored: 0\nmoving: 0\n")
     play_chaos(stage, str(profile), 1.0, 7)

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.chaos.profile import ProfileError, families, known_profiles, load_profile
 from fenceline.faults import FAULTS
-from fenceline.faults.samples import drawn
+from fenceline.faults.samples import chaos_samples
 
 SHIPPED = ["admin", "everything", "fencing", "load", "network", "power", "storage", "time"]
 
@@ -19,11 +19,11 @@ def test_the_shipped_ones_are_there_and_draw_something():
 
 def test_everything_draws_every_fault_that_is_no_defect():
     assert set(load_profile("everything").weights()) == {
-        name for name, cls in FAULTS.items() if drawn(cls) and cls.__module__.startswith("fenceline.faults.")}
+        name for name, cls in FAULTS.items() if chaos_samples(cls) and cls.__module__.startswith("fenceline.faults.")}
 
 
 def test_no_shipped_one_draws_a_defect():
-    defects = {name for name in FAULTS if not drawn(FAULTS[name])}
+    defects = {name for name in FAULTS if not chaos_samples(FAULTS[name])}
     assert {"fence-device-lies", "fencing-off", "vip-stranger", "manual-fencing"} <= defects
     for name in SHIPPED:
         assert not defects & set(load_profile(name).weights())

@@ -13,8 +13,8 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, ActiveFault, FaultControl, make_fault
-from fenceline.faults.claims import Claim, Claims, Once, claims_of
-from fenceline.faults.fitting import misfit
+from fenceline.faults.claims import Claim, ClaimTracker, OneShot, claims_of
+from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import default_of, types_of
 from fenceline.fencing.bmc import BmcMode
 from fenceline.model.load import load_topology
@@ -123,12 +123,12 @@ def derived(name: str) -> tuple[str, dict, None] | None:
     for topology in map(load_topology, FITS_ALL):
         parameters, used = {}, set()
         for field, kind in types_of(FAULTS[name]).items():
-            if default_of(FAULTS[name], field) is None and kind.thing is not None:
-                there = [one for one in kind.thing.there(topology) if (kind.thing, one) not in used]
+            if default_of(FAULTS[name], field) is None and kind.entity is not None:
+                there = [one for one in kind.entity.names_in(topology) if (kind.entity, one) not in used]
                 parameters[field] = there[0] if there else "nowhere"
-                used.add((kind.thing, parameters[field]))
+                used.add((kind.entity, parameters[field]))
         with contextlib.suppress(FaultError):
-            if misfit(make_fault(name, **parameters), topology) is None:
+            if incompatibility(make_fault(name, **parameters), topology) is None:
                 return topology.name, parameters, None
     return None
 
@@ -188,11 +188,11 @@ PAIRS = [(name, topology, first, second) for name, (topology, first, other) in s
 def test_a_fault_twice_is_refused_or_each_heals_by_itself(make, name, topology, first, second):
     cluster = make(topology)
     one, two = make_fault(name, **first), make_fault(name, **second)
-    refusal = Claims(cluster.topology, [active_of(one)], list, HOST_CLOCK).conflict(two)
+    refusal = ClaimTracker(cluster.topology, [active_of(one)], list, HOST_CLOCK).conflict(two)
     if refusal is not None:
         assert re.fullmatch(rf"fault 1 \({name}\) has the? ?.+ already: heal that one first", refusal), refusal
         return
-    if isinstance(one, Once):
+    if isinstance(one, OneShot):
         assert healing_takes_nothing_back(one, make, topology)
         return
     # kept apart: with the first one healed all is as if there had been the second one only
@@ -265,7 +265,7 @@ def test_two_faults_that_want_the_same_thing(make, first, second, thing):
 def test_what_has_nothing_to_do_with_each_other_is_not_refused(make, first, second):
     cluster = make("web-iscsi")
     cluster.faults.active.append(active_of(make_fault(first[0], **first[1]), cluster.clock))
-    assert cluster.faults.refusal(make_fault(second[0], **second[1])) is None
+    assert cluster.faults.refusal_reason(make_fault(second[0], **second[1])) is None
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
@@ -296,7 +296,7 @@ def test_what_was_left_to_another_fault_is_said(make):
 def test_power_is_given_up_when_the_machine_starts_anew(make):
     cluster = make("web-iscsi")
     first = cluster.faults.inject(make_fault("power-off", node="rs-01"))
-    assert "the power of rs-01" in cluster.faults.refusal(make_fault("hang", node="rs-01"))
+    assert "the power of rs-01" in cluster.faults.refusal_reason(make_fault("hang", node="rs-01"))
     cluster.machines["rs-01"].start()  # by its fencing device
     again = cluster.faults.inject(make_fault("power-off", node="rs-01"))
     cluster.faults.heal(first)  # that one is over: it must not switch on what the second one holds
@@ -310,24 +310,24 @@ def test_what_is_not_inside_of_the_machine_is_not_given_up_with_its_start(make):
     cluster.faults.inject(make_fault("fence-device-lies", node="rs-01"))
     cluster.machines["rs-01"].power_off()
     cluster.machines["rs-01"].start()
-    assert cluster.faults.refusal(make_fault("fence-device-dead", node="rs-01")) is not None
+    assert cluster.faults.refusal_reason(make_fault("fence-device-dead", node="rs-01")) is not None
     assert cluster.bmcs.mode("rs-01") != BmcMode.NORMAL
 
 
 def test_what_ended_by_itself_is_given_up(make):
     cluster = make("web-iscsi")
     load = cluster.faults.inject(make_fault("io-load", node="rs-01", seconds=5))
-    assert cluster.faults.refusal(make_fault("io-load", node="rs-01")) is not None
+    assert cluster.faults.refusal_reason(make_fault("io-load", node="rs-01")) is not None
     for seconds, is_over in ((4, False), (7, True)):
         cluster.clock = FakeClock(load.begun_ns + seconds * 10**9)
-        assert (cluster.faults.refusal(make_fault("io-load", node="rs-01")) is None) is is_over
+        assert (cluster.faults.refusal_reason(make_fault("io-load", node="rs-01")) is None) is is_over
 
 
 def test_a_baseline_is_no_start(make):
     cluster = make("web-iscsi")
     cluster.faults.inject(make_fault("daemon-stop", node="rs-01", daemon="corosync"))
     cluster.log.record("machine", "rs-01", "power.on", {"baseline": True})
-    assert cluster.faults.refusal(make_fault("daemon-stop", node="rs-01", daemon="corosync")) is not None
+    assert cluster.faults.refusal_reason(make_fault("daemon-stop", node="rs-01", daemon="corosync")) is not None
 
 
 def test_a_class_that_claims_nothing_of_its_own_is_not_injected_twice_alike():
@@ -351,7 +351,7 @@ def test_what_is_shared_by_one_only_is_not_shared():
         def claims(self, topology):
             return {Claim("it", shared=self.shared)}
     for mine, theirs, refused in ((True, True, False), (True, False, True), (False, True, True), (False, False, True)):
-        claims = Claims(topology, [active_of(Mine(theirs))], list, HOST_CLOCK)
+        claims = ClaimTracker(topology, [active_of(Mine(theirs))], list, HOST_CLOCK)
         assert (claims.conflict(Mine(mine)) is not None) is refused
 
 
@@ -365,7 +365,7 @@ def test_a_heal_that_fails_keeps_its_claims(make, monkeypatch):
         patch.setattr(FAULTS["link-flap"], "confirm_healed", fail)
         with pytest.raises(FencelineError, match="not yet"):
             cluster.faults.heal(cut)
-    assert cluster.faults.refusal(make_fault("network-cut", node="rs-01", networks="heartbeat")) is not None
+    assert cluster.faults.refusal_reason(make_fault("network-cut", node="rs-01", networks="heartbeat")) is not None
     cluster.faults.heal(cut)
-    assert cluster.faults.refusal(make_fault("network-cut", node="rs-01", networks="heartbeat")) is None
+    assert cluster.faults.refusal_reason(make_fault("network-cut", node="rs-01", networks="heartbeat")) is None
     assert isinstance(cluster.faults, FaultControl)

@@ -9,9 +9,9 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.faults import FAULTS, make_fault
-from fenceline.faults.base import OnCluster, OnNode, ending, fault
+from fenceline.faults.base import OnCluster, OnNode, ending_fields, fault
 from fenceline.faults.parameters import Text
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.journal.journal import open_entries
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_changed
@@ -188,7 +188,7 @@ PINGED = {"stack": {"ping": {"hosts": ["client"], "dampen": "10s", "monitor": "2
     ("ping-lost", {"pinged": "client"}, PINGED, {"borne_s": 6}),
 ])
 def test_how_a_fault_ends_where_nobody_heals_it(name, parameters, changes, wanted):
-    assert ending(make_fault(name, **parameters), load_changed("web-iscsi", (), changes, "a test")) == wanted
+    assert ending_fields(make_fault(name, **parameters), load_changed("web-iscsi", (), changes, "a test")) == wanted
 
 
 # -- faults as values ----------------------------------------------------------------------------------------------
@@ -250,7 +250,7 @@ def test_every_fault_has_a_name_a_description_and_its_four_parts():
     ({"costs": None}, "does not say what it costs"),
     ({"heal": None, "confirm": None}, "the fault 'half' has no confirm, no heal$"),
     ({"says": "it is half"}, "says is a tuple"),
-    ({"heal_says": Says("it is whole")}, "heal_says is a tuple")])
+    ({"heal_says": StepText("it is whole")}, "heal_says is a tuple")])
 def test_half_a_fault_is_none(changes, wanted):
     whole = {"name": "half", "__doc__": "It.", **dict.fromkeys(("costs", "inject", "confirm", "heal", "confirm_healed"),
                                                                lambda self, *given: None)}

@@ -18,10 +18,10 @@ from fenceline.judge.oldlogs import _SAY, old_cost
 from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
-from fenceline.steps.fault_costs import Cast, lines, made, page, samples, shipped, topologies
+from fenceline.steps.fault_costs import RoleMap, lines, fault_from_sample, page, samples, shipped, topologies
 
 TABLE = Path(__file__).with_name("excuses.txt")
-CASTS = {name: Cast(topology) for name, topology in topologies().items()}
+CASTS = {name: RoleMap(topology) for name, topology in topologies().items()}
 SECOND = 10**9
 
 
@@ -38,10 +38,10 @@ def cases(*, owed: bool | None = None) -> tuple:
         return tuple((cast, fault, title) for cast, fault, title in cases()
                      if (exemption_reason(cast.topology, cast.service, fault.costs(cast.topology)) is None) is owed)
     return tuple((cast, fault, f"{where}: {name} {sample}") for name in shipped() for sample in samples(FAULTS[name])
-                 for where, cast in CASTS.items() if (fault := made(cast, name, sample)) is not None)
+                 for where, cast in CASTS.items() if (fault := fault_from_sample(cast, name, sample)) is not None)
 
 
-def outage(cast: Cast, fault, seconds: int, fenced: str | None = None) -> list[Event]:
+def outage(cast: RoleMap, fault, seconds: int, fenced: str | None = None) -> list[Event]:
     """``fault`` begins after 4 s, and after 5 s the service does not answer for so many ``seconds``; the fencing device
     of ``fenced`` is asked to act."""
     events, owner = [], cast.nodes["active"]
@@ -64,7 +64,7 @@ def outage(cast: Cast, fault, seconds: int, fenced: str | None = None) -> list[E
     return events
 
 
-def liveness(cast: Cast, events: list[Event]):
+def liveness(cast: RoleMap, events: list[Event]):
     return check("liveness at the end", build_history(events, cast.topology))
 
 
@@ -99,7 +99,7 @@ def test_what_takes_it_away_excuses_them():
 @pytest.mark.parametrize(("seconds", "verdict"), [(35, Verdict.PASS), (45, Verdict.FAIL)])
 def test_a_slow_device_adds_its_seconds_and_no_more(seconds, verdict):
     cast = CASTS["web-iscsi"]  # budget 30 s, and a fencing is five commands
-    fault = made(cast, "fence-device-slow", "node={active} seconds=2")
+    fault = fault_from_sample(cast, "fence-device-slow", "node={active} seconds=2")
     assert liveness(cast, outage(cast, fault, seconds, fenced=fault.node)).verdict is verdict
 
 
@@ -114,7 +114,7 @@ def test_costs_are_lenient_to_names_that_there_are_not():
     nowhere = CASTS["services-3"]  # other nodes, other networks, no disk
     for name in shipped():
         for sample in samples(FAULTS[name]):
-            fault = made(nowhere, name, sample)
+            fault = fault_from_sample(nowhere, name, sample)
             if fault is not None:
                 fault.costs(topology)
 

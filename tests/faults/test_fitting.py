@@ -8,7 +8,7 @@ from fenceline.chaos.draw import Repertoire
 from fenceline.chaos.profile import load_profile
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
-from fenceline.faults.fitting import misfit
+from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import types_of
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster
@@ -19,18 +19,18 @@ from tests.faults.test_claims import EXAMPLES, REAL
 def test_every_fault_fits_where_it_is_shown(name):
     topology, first, second = EXAMPLES[name]
     for parameters in (first, second or first):
-        assert misfit(make_fault(name, **parameters), load_topology(topology)) is None
+        assert incompatibility(make_fault(name, **parameters), load_topology(topology)) is None
 
 
 def wrong_names():
     for name in REAL:
         topology, parameters, _ = EXAMPLES[name]
         for field, kind in types_of(FAULTS[name]).items():
-            if kind.thing is not None and field in parameters:
+            if kind.entity is not None and field in parameters:
                 value = parameters[field]
                 wrong = value.rpartition(",")[0] + ",nowhere" if "," in value and "|" not in value else (
                     value.rpartition("|")[0] + "|nowhere" if "|" in value else "nowhere")
-                yield name, topology, {**parameters, field: wrong}, kind.thing.word
+                yield name, topology, {**parameters, field: wrong}, kind.entity.noun
 
 
 CASES = list(wrong_names())
@@ -39,7 +39,7 @@ CASES = list(wrong_names())
 @pytest.mark.parametrize(("name", "topology", "parameters", "word"), CASES,
                          ids=[f"{case[0]}-{case[3]}-{number}" for number, case in enumerate(CASES)])
 def test_a_name_that_there_is_not(name, topology, parameters, word):
-    said = misfit(make_fault(name, **parameters), load_topology(topology))
+    said = incompatibility(make_fault(name, **parameters), load_topology(topology))
     assert said is not None and said.startswith(f"no {word} 'nowhere' in {topology}; there are "), said
 
 
@@ -52,7 +52,7 @@ def test_a_name_that_there_is_not(name, topology, parameters, word):
     ("drbd-link-cut", {"resource": "r0"}, "no DRBD resource 'r0' in web-iscsi; there are none"),
 ])
 def test_what_is_not_plugged_in_or_not_there_at_all(name, parameters, said):
-    assert said in misfit(make_fault(name, **parameters), load_topology("web-iscsi"))
+    assert said in incompatibility(make_fault(name, **parameters), load_topology("web-iscsi"))
 
 
 @pytest.mark.parametrize(("topology", "node", "daemon", "said"), [
@@ -62,7 +62,7 @@ def test_what_is_not_plugged_in_or_not_there_at_all(name, parameters, said):
     ("web-remote", "remote1", "pacemaker-remoted", None), ("web-remote", "node1", "corosync", None)])
 def test_a_daemon_that_does_not_run_there(topology, node, daemon, said):
     """Seen: chaos drew keepalived on a web server, and waited for it to run there again."""
-    found = misfit(make_fault("daemon-kill", node=node, daemon=daemon), load_topology(topology))
+    found = incompatibility(make_fault("daemon-kill", node=node, daemon=daemon), load_topology(topology))
     assert found == said if said is None else found.startswith(said)
 
 
@@ -99,4 +99,4 @@ def test_a_bridge_is_drawn_among_three_members_only(name, is_drawn):
 @pytest.mark.parametrize(("name", "parameters", "words"), [
     ("partition-bridge", {"node": "node1"}, "a bridge needs three nodes"), ("partition-ring", {}, "four nodes")])
 def test_a_shape_that_the_members_are_too_few_for_is_refused(name, parameters, words):
-    assert words in misfit(make_fault(name, networks="heartbeat", **parameters), load_topology("web-remote"))
+    assert words in incompatibility(make_fault(name, networks="heartbeat", **parameters), load_topology("web-remote"))

@@ -21,11 +21,11 @@ from fenceline.faults.parameters import (
     Number,
     Percent,
     Seconds,
-    Several,
+    NameList,
     Text,
     default_of,
     help_of,
-    read,
+    parse_parameters,
     types_of,
 )
 
@@ -41,8 +41,8 @@ OWN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("f
     (Percent(), "12.5", 12.5), (Percent(), "12.5 %", 12.5), (Percent(), 100, 100.0),
     (Count(1, 5), "3", 3), (Count(), "-7", -7), (Count(600, 1400, "bytes"), 600, 600),
     (Text(), "whatever", "whatever"), (Choice(("a", "b")), "a", "a"),
-    (NODE, "rs-01", "rs-01"), (Several(NODE), "a, b", ("a", "b")), (Several(NODE), ["a"], ("a",)),
-    (Several(NODE, least=0), (), ()),
+    (NODE, "rs-01", "rs-01"), (NameList(NODE), "a, b", ("a", "b")), (NameList(NODE), ["a"], ("a",)),
+    (NameList(NODE, min_length=0), (), ()),
     (Groups(NODE), "a,b|c", (("a", "b"), ("c",))), (Groups(NODE), [["a"], ["b"]], (("a",), ("b",))),
 ])
 def test_what_is_read(kind, written, value):
@@ -65,8 +65,8 @@ def test_what_is_read(kind, written, value):
     (Count(), "inf", "inf is not a whole number"),
     (Choice(("a", "b")), "c", "'c' is not one of a, b"),
     (NODE, ("a",), "is not the name of a node"), (LUN, 3, "3 is not the name of a LUN"),
-    (Several(NODE), "", "name at least one"), (Several(NODE), "a,", "name at least one"),
-    (Several(NODE), "a,a", "a, a names one twice"), (Several(NODE), 3, "3 are not names of nodes"),
+    (NameList(NODE), "", "name at least one"), (NameList(NODE), "a,", "name at least one"),
+    (NameList(NODE), "a,a", "a, a names one twice"), (NameList(NODE), 3, "3 are not names of nodes"),
     (Groups(NODE), 3, "3 are not groups of nodes: a,b|c"),
 ])
 def test_what_is_refused(kind, written, said):
@@ -81,7 +81,7 @@ class _Sample:
 
     node: Annotated[Node, ", another one"]
     groups: Annotated[tuple[tuple[str, ...], ...], Groups(NODE)]
-    nodes: Annotated[tuple[str, ...], Several(NODE), "that get wet"] = ("a", "b")
+    nodes: Annotated[tuple[str, ...], NameList(NODE), "that get wet"] = ("a", "b")
     seconds: Annotated[float, Seconds(1, 60), "that it takes to dry"] = 2.0
     count: Annotated[int, Count()] = 1
     name: ClassVar[str] = "sample"
@@ -96,9 +96,9 @@ def test_what_is_said_of_them():
 
 
 def test_what_was_wrong_is_said_with_its_name():
-    assert read(_Sample, {"nodes": "a,b", "count": "4"}) == {"nodes": ("a", "b"), "count": 4}
+    assert parse_parameters(_Sample, {"nodes": "a,b", "count": "4"}) == {"nodes": ("a", "b"), "count": 4}
     with pytest.raises(ValueError, match="seconds: 99 s is not from 1 to 60"):
-        read(_Sample, {"seconds": 99})
+        parse_parameters(_Sample, {"seconds": 99})
     with pytest.raises(FaultError, match="fault packet-delay: jitter: 0.2 s is more than the delay, 0.1 s"):
         make_fault("packet-delay", node="a", network="b", delay="100ms", jitter="200ms")
 
@@ -125,4 +125,4 @@ def test_every_default_is_one_that_it_takes(name):
     for parameter, kind in types_of(cls).items():
         default = cls.__dataclass_fields__[parameter].default
         if default_of(cls, parameter) is not None:
-            assert kind.read(default) == default == kind.read(default_of(cls, parameter))
+            assert kind.parse(default) == default == kind.parse(default_of(cls, parameter))

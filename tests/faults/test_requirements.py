@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.faults import FAULTS, requirements
-from fenceline.faults.fitting import needs_of_place
-from fenceline.faults.requirements import Place, guest_modules, hindrances, place
+from fenceline.faults.compatibility import environment_needs
+from fenceline.faults.requirements import Environment, guest_modules, unmet_requirements, local_environment
 from fenceline.machines.image import find_image
 
 ALL = frozenset({"dm-flakey", "dm-delay", "dm-snapshot", "brd", "softdog", "sch_netem", "nft_reject_ipv4"})
@@ -29,49 +29,49 @@ class Host:
 
 
 def test_a_host_that_has_everything_lacks_only_hardware_that_is_ours():
-    assert hindrances(FAULTS, Place("uml", Host(), ALL)) == [
+    assert unmet_requirements(FAULTS, Environment("uml", Host(), ALL)) == [
         f"the fault {name} can't be injected: only machines in virtual time have hardware for it, not those of the "
         "driver uml: try another --driver" for name in ("bad-sectors", "cpu-slow", "power-off-torn")]
 
 
 @pytest.mark.parametrize(("fault", "where", "said"), [
-    ("fence-device-dead", Place("uml", Host(programs=()), ALL), "this host has no ipmitool: apt-get install ipmitool"),
-    ("panic", Place("uml", Host(programs=()), ALL), "this host has no uml_mconsole: apt-get install uml-utilities"),
-    ("packet-delay", Place("uml", Host(), frozenset()), "neither this host's kernel nor the guests' has netem"),
-    ("packet-hold", Place("uml", Host(programs=()), ALL), "this host has no tc"),
-    ("disk-delay", Place("libvirt", Host(), ALL - {"dm-delay"}),
+    ("fence-device-dead", Environment("uml", Host(programs=()), ALL), "this host has no ipmitool: apt-get install ipmitool"),
+    ("panic", Environment("uml", Host(programs=()), ALL), "this host has no uml_mconsole: apt-get install uml-utilities"),
+    ("packet-delay", Environment("uml", Host(), frozenset()), "neither this host's kernel nor the guests' has netem"),
+    ("packet-hold", Environment("uml", Host(programs=()), ALL), "this host has no tc"),
+    ("disk-delay", Environment("libvirt", Host(), ALL - {"dm-delay"}),
      "the kernel of the guests of the driver libvirt has no module dm-delay: try another --driver"),
-    ("write-cache-lies", Place("uml", Host(), ALL - {"brd"}), "no module brd"),
-    ("fence-watchdog-dead", Place("uml", Host(), frozenset()), "no module softdog"),
+    ("write-cache-lies", Environment("uml", Host(), ALL - {"brd"}), "no module brd"),
+    ("fence-watchdog-dead", Environment("uml", Host(), frozenset()), "no module softdog"),
 ])
 def test_what_is_lacking_is_named_with_the_way_out(fault, where, said):
-    line, = hindrances([fault, fault], where)
+    line, = unmet_requirements([fault, fault], where)
     assert line.startswith(f"the fault {fault} can't be injected: ") and said in line
 
 
 def test_netem_of_the_host_is_enough():
-    assert hindrances(["packet-delay"], Place("uml", Host(modules=("sch_netem",)), frozenset())) == []
+    assert unmet_requirements(["packet-delay"], Environment("uml", Host(modules=("sch_netem",)), frozenset())) == []
 
 
 def test_what_is_asked_of_another_driver():
-    assert hindrances(["panic"], Place("libvirt", Host(programs=()), ALL)) == []
+    assert unmet_requirements(["panic"], Environment("libvirt", Host(programs=()), ALL)) == []
 
 
 def test_a_world_of_its_own_needs_nothing_of_the_host():
-    assert hindrances(FAULTS, Place("virtual", Host(programs=()), None)) == []
-    line, = hindrances(["disk-delay"], Place("virtual", Host(), frozenset()))
+    assert unmet_requirements(FAULTS, Environment("virtual", Host(programs=()), None)) == []
+    line, = unmet_requirements(["disk-delay"], Environment("virtual", Host(), frozenset()))
     assert "the kernel of the guests of the driver virtual has no module dm-delay" in line
 
 
 def test_without_an_image_the_guests_kernel_is_not_blamed():
-    where = place("uml", host=Host())
-    assert where.guest_modules is None and hindrances(["disk-delay", "packet-delay"], where) == []
+    where = local_environment("uml", host=Host())
+    assert where.guest_modules is None and unmet_requirements(["disk-delay", "packet-delay"], where) == []
 
 
 def test_what_a_fault_requires_is_known_here():
     for cls in FAULTS.values():
-        for requirement in needs_of_place(cls):
-            Place("uml", Host(programs=(), modules=()), frozenset()).lack(requirement)
+        for requirement in environment_needs(cls):
+            Environment("uml", Host(programs=(), modules=()), frozenset()).missing_for(requirement)
 
 
 @pytest.mark.skipif(find_image() is None, reason="no guest image on this host yet")

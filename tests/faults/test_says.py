@@ -13,9 +13,9 @@ from fenceline.cli.commands.faults import describe
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.base import OnNode, fault
-from fenceline.faults.fitting import misfit
+from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import Choice, Daemon, Network, Seconds
-from fenceline.faults.says import Says, who_serves
+from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model.cost import Impact
 from fenceline.model.load import load_topology
 from fenceline.steps.fault_reference import families
@@ -35,13 +35,13 @@ class Coffee(OnNode):
     daemon: Annotated[Daemon, ", which hates coffee"] = "corosync"
     kind: Annotated[str, Choice(("black", "WHITE", "COLD"))] = "black"
     name: ClassVar[str] = "coffee"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("coffee is spilled over <node> for <seconds>", given="coffee was spilled over <node>, for <seconds:s>"),
-        Says("<kind:black|milky=WHITE> coffee makes <daemon> of <node> wet in the <network>"),
-        Says("coffee that is <how:cold|white> is spilled over who serves <service:quoted>", node=who_serves,
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("coffee is spilled over <node> for <seconds>", given="coffee was spilled over <node>, for <seconds:s>"),
+        StepText("<kind:black|milky=WHITE> coffee makes <daemon> of <node> wet in the <network>"),
+        StepText("coffee that is <how:cold|white> is spilled over who serves <service:quoted>", node=serving_node,
              kind=_what_it_does),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("<node> is dry again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is dry again"),)
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
 
     def costs(self, topology) -> Impact:
@@ -65,8 +65,8 @@ class Soup(OnNode):
     """Somebody spills soup over ``node``."""
 
     name: ClassVar[str] = "soup"
-    says: ClassVar[tuple[Says, ...]] = (Says("soup is spilled over <node>"),)
-    heal_says: ClassVar[tuple[Says, ...]] = Coffee.heal_says
+    says: ClassVar[tuple[StepText, ...]] = (StepText("soup is spilled over <node>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = Coffee.heal_says
     costs = inject = confirm = heal = confirm_healed = Coffee.costs
 
 
@@ -151,12 +151,12 @@ def test_it_is_on_the_page_and_on_the_command_line_and_its_names_are_checked(sta
     assert any("that it takes to dry" in line for line in describe(Coffee))
     with pytest.raises(FaultError, match="99 s is not from 1 to 60"):
         make_fault("coffee", node="rs-01", seconds="99s")
-    assert "no daemon 'java'" in misfit(make_fault("coffee", node="rs-01", network="heartbeat", daemon="java"),
+    assert "no daemon 'java'" in incompatibility(make_fault("coffee", node="rs-01", network="heartbeat", daemon="java"),
                                         stage.topology)
 
 
 def test_a_word_that_is_nothing_is_refused(stage):
-    wrong = Says("<cup> is spilled over <node>")
+    wrong = StepText("<cup> is spilled over <node>")
 
     class Spilled(Soup):
         """It is spilled."""

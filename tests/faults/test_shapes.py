@@ -72,8 +72,8 @@ def test_ring_of_three_is_everybody():
 @pytest.mark.parametrize("count", [2, 3, 5, 16])
 def test_at_random_leaves_nobody_out_and_follows_from_its_seed(count):
     nodes = [f"n{number}" for number in range(count)]
-    found = {seed: shapes.at_random(nodes, seed) for seed in range(40)}
-    assert found == {seed: shapes.at_random(nodes, seed) for seed in range(40)}
+    found = {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
+    assert found == {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
     for parts in found.values():
         assert sorted(node for part in parts for node in part) == sorted(nodes)
         shapes.groups(parts)
@@ -83,4 +83,4 @@ def test_at_random_leaves_nobody_out_and_follows_from_its_seed(count):
 
 def test_at_random_needs_two():
     with pytest.raises(ValueError, match="two nodes"):
-        shapes.at_random(["a"], 1)
+        shapes.random_groups(["a"], 1)

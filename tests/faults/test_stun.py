@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import FaultError
-from fenceline.faults import lasts, make_fault
+from fenceline.faults import duration_of, make_fault
 from fenceline.faults.background import worker_of
 from fenceline.faults.node import no_ticks
 from fenceline.machines.protocol import Power
@@ -30,7 +30,7 @@ def test_it_stands_still_and_goes_on_by_itself(cluster, seconds):
         assert "silent for" in active.evidence["agent"]
         cluster.faults.heal(active)
     assert cluster.machines[NODE].calls == ["pause", "resume"]
-    assert lasts(active.fault) == seconds
+    assert duration_of(active.fault) == seconds
 
 
 @pytest.mark.parametrize(("name", "parameters"), [
@@ -57,7 +57,7 @@ def test_again_and_again(cluster):
         since = active.begun_ns
         for kind in ("power.paused", "power.resumed", "power.paused", "power.resumed"):
             since = wait_for(cluster, kind, since).t_ns + 1
-        assert lasts(active.fault) is None
+        assert duration_of(active.fault) is None
         cluster.faults.heal(active)
     assert cluster.machines[NODE].power() is Power.ON and worker_of(cluster, active.fault) is None
 

@@ -140,7 +140,7 @@ class Log:
               healed: float | None = None, cost: Impact | None = None, ending: Mapping[str, Any] | None = None,
               **params: Any) -> Log:
         """Without ``cost`` as the logs of old: what it costs is known by its name. ``ending``: how it ends where nobody
-        heals it, as ``fenceline.faults.base.ending`` tells it."""
+        heals it, as ``fenceline.faults.base.ending_fields`` tells it."""
         told = dict(ending or {}) | ({} if cost is None else {"cost": cost.as_dict()})
         self.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **told)
         self.add(t + 0.02, "fault", None, "fault.injected", id=id)

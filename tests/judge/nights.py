@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Any
 
 from fenceline.faults import make_fault
-from fenceline.faults.base import ending
+from fenceline.faults.base import ending_fields
 from fenceline.judge import judge
 from fenceline.model.addressing import mac
 from fenceline.model.topology import Topology
@@ -42,7 +42,7 @@ class Night(Log):
         self.faults += 1
         fault = make_fault(name, **params)
         return self.fault(t, name, *fault.targets, id=self.faults, healed=healed, cost=fault.costs(self.topology),
-                          ending=ending(fault, self.topology))
+                          ending=ending_fields(fault, self.topology))
 
     def sees(self, t: float, *members: str, quorate: bool = True) -> Night:
         """``members`` see each other, and nobody else."""

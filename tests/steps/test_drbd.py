@@ -31,13 +31,13 @@ def ledger(replicas):
     """Appends records; ``there`` are those that are read back."""
     class Client:
         services = ("ledger",)
-        there: tuple = ()
+        names_in: tuple = ()
         is_read = True
 
         def read_back(self, service):
             replicas.run.log.record("client", None, "ledger.read", {
                 "service": service, "sent_ns": replicas.clock.now_ns(), "from": "node2",
-                "records": [[number, "node1", number] for number in self.there]})
+                "records": [[number, "node1", number] for number in self.names_in]})
             return self.is_read
 
         def append(self, number, node):
@@ -83,9 +83,9 @@ def test_an_outdated_replica(replicas, says):
 def test_lost_at_most(replicas, ledger):
     for number in (1, 2, 3):
         ledger.append(number, "node1")
-    ledger.there = (1, 2, 3)
+    ledger.names_in = (1, 2, 3)
     green(drbd.lost_at_most, replicas, "0", "ledger")
-    ledger.there = (1,)
+    ledger.names_in = (1,)
     red(drbd.lost_at_most, replicas, "1", "ledger", match="2 acknowledged records of ledger are lost, at most 1")
     # few enough, and still more than protocol C allows
     red(drbd.lost_at_most, replicas, "2", "ledger", match="protocol C may lose none")
@@ -96,11 +96,11 @@ def test_lost_at_most(replicas, ledger):
 def test_whose_records_are_lost(replicas, ledger):
     ledger.append(1, "node1")
     ledger.append(2, "node2")
-    ledger.there = (1, 2)
+    ledger.names_in = (1, 2)
     red(drbd.lost_by, replicas, "ledger", B, match="no acknowledged record of ledger is lost")
-    ledger.there = (1,)
+    ledger.names_in = (1,)
     green(drbd.lost_by, replicas, "ledger", B)
-    ledger.there = ()
+    ledger.names_in = ()
     red(drbd.lost_by, replicas, "ledger", B, match="some were acknowledged by node1")
 
 

@@ -18,12 +18,12 @@ from fenceline.chaos.states import State
 from fenceline.chaos.survive import Survival, Taken
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults import FAULTS, lasts, make_fault
-from fenceline.faults.base import part_hit
+from fenceline.faults import FAULTS, duration_of, make_fault
+from fenceline.faults.base import affected_part_of
 from fenceline.faults.claims import claims_of
-from fenceline.faults.fitting import misfit
-from fenceline.faults.parameters import NODE, Count, Number, Several, types_of
-from fenceline.faults.samples import Cast, drawn, made
+from fenceline.faults.compatibility import incompatibility
+from fenceline.faults.parameters import NODE, Count, Number, NameList, types_of
+from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
 from fenceline.model import damage
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import roles
@@ -91,7 +91,7 @@ class Repertoire:
         self._role_of: dict[str, str] = {}
         order = topology.preferred_nodes(self.service)
         weights = {name: weight for name, weight in profile.weights().items()
-                   if any(self._make(name, sample, order) is not None for sample in drawn(FAULTS[name]))}
+                   if any(self._make(name, sample, order) is not None for sample in chaos_samples(FAULTS[name]))}
         if not weights:
             raise FaultError(f"nothing of the profile {title or 'given'} fits the topology {topology.name}")
         self.names, self._weights = list(weights), list(weights.values())
@@ -181,12 +181,12 @@ class Repertoire:
                  guided: bool) -> _Draft | None:
         name = chance.weighed(self.names, self._weights)
         order = tuple(chance.ordered(self.topology.preferred_nodes(self.service)))
-        sample = chance.one_of(drawn(FAULTS[name]))
+        sample = chance.one_of(chaos_samples(FAULTS[name]))
         fault = self._make(name, sample, order)
         if fault is None or not found and self._is_in_vain_at_first(fault):
             return None
         fault = self._varied(chance, fault)
-        ends_by_itself = lasts(fault) is not None
+        ends_by_itself = duration_of(fault) is not None
         when = self._when(chance, found, now, length, guided)
         seconds = min(chance.between(*self.profile.lasts), round(max(1.0, length - when.get("at", now)), 1))
         if ends_by_itself:
@@ -206,7 +206,7 @@ class Repertoire:
             action = Action.model_validate({"fault": name, "with": parameters, **when,
                                             **({} if ends_by_itself or stays else {"for": seconds})})
             is_other = guided or SERVES_NOW in parameters.values()
-            if is_other and any(misfit(one, self.topology) for one in self._faults(action)):
+            if is_other and any(incompatibility(one, self.topology) for one in self._faults(action)):
                 return None
             return self._draft_of(action, length, found)
         except FencelineError:
@@ -242,7 +242,7 @@ class Repertoire:
         for one in dataclasses.fields(fault):
             value = getattr(fault, one.name)
             kind = types_of(type(fault))[one.name]
-            if isinstance(kind, Several) and kind.thing is NODE and set(value) <= set(nodes):
+            if isinstance(kind, NameList) and kind.entity is NODE and set(value) <= set(nodes):
                 value = tuple(sorted(value, key=nodes.index))
             if one.default is dataclasses.MISSING or value != one.default:
                 found[one.name] = _plain(value)
@@ -251,7 +251,7 @@ class Repertoire:
     def _make(self, name: str, sample: str, order: tuple[str, ...]) -> Any:
         key = name, sample, order
         if key not in self._made:
-            self._made[key] = made(Cast(self.topology, order, self.service), name, sample)
+            self._made[key] = fault_from_sample(RoleMap(self.topology, order, self.service), name, sample)
         return self._made[key]
 
     def _varied(self, chance: Chance, fault: Any) -> Any:
@@ -312,7 +312,7 @@ class Repertoire:
             faults = self._faults(action)
             self._takes[key] = (
                 tuple(dict.fromkeys(fault.costs(self.topology) for fault in faults)),
-                frozenset((claim.thing, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)))
+                frozenset((claim.resource, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)))
         return self._takes[key]
 
     def _fits(self, taken: Taken, others: Sequence[Taken]) -> bool:
@@ -360,7 +360,7 @@ class Repertoire:
 
     def _role(self, action: Action) -> str:
         """The role of the first target, as far as it is known before."""
-        if part := part_hit(action.fault):
+        if part := affected_part_of(action.fault):
             return part
         if SERVES_NOW in action.parameters.values():
             return "serves"
@@ -390,7 +390,7 @@ def _rounded(value: float) -> float:
 def _with(fault: Any, name: str, value: Any) -> Any | None:
     """``fault`` with another value for ``name``; None where it takes no such value."""
     try:
-        read = types_of(type(fault))[name].read(value)
+        read = types_of(type(fault))[name].parse(value)
         return replace(fault, **{name: read})
     except (KeyError, ValueError, FencelineError):
         return None

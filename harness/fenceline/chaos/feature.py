@@ -11,8 +11,8 @@ import yaml
 
 from fenceline.chaos.schedule import Action, Schedule, resolved, service_of
 from fenceline.chaos.sentence import Speaker
-from fenceline.faults import FAULTS, lasts, make_fault
-from fenceline.faults.claims import Once
+from fenceline.faults import FAULTS, duration_of, make_fault
+from fenceline.faults.claims import OneShot
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.topology import Topology
 
@@ -84,7 +84,7 @@ def _word(value: object) -> str:
 def _is_healed(action: Action) -> bool:
     """Whether there is anything to heal of it before the end."""
     cls = FAULTS[action.fault]
-    return action.lasts is not None and not issubclass(cls, Once)
+    return action.lasts is not None and not issubclass(cls, OneShot)
 
 
 def _whens(schedule: Schedule, speaker: Speaker) -> Iterator[str]:
@@ -121,7 +121,7 @@ def _whens(schedule: Schedule, speaker: Speaker) -> Iterator[str]:
 def _seconds(action: Action) -> float:
     """For how long (s) one lasts that ends by itself; 0 for any other."""
     named = resolved(action.fault, action.parameters, lambda words: words.replace(" ", "-"))  # whoever that is
-    return lasts(make_fault(action.fault, **named)) or 0.0
+    return duration_of(make_fault(action.fault, **named)) or 0.0
 
 
 def _moment(words: str, speaker: Speaker) -> str:

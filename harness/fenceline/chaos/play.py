@@ -29,7 +29,7 @@ from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import ClusterError, FaultError, FencelineError
 from fenceline.core.project import current_project
 from fenceline.faults import ActiveFault, make_fault
-from fenceline.faults.requirements import hindrances, place
+from fenceline.faults.requirements import unmet_requirements, local_environment
 from fenceline.model.event import Event
 from fenceline.scenario.anchors import Anchored, moment
 from fenceline.scenario.scene import ScenarioContext
@@ -179,7 +179,7 @@ class Player:
             fault = make_fault(action.fault, **resolved(action.fault, action.parameters, self._node))
         except FencelineError as error:
             return None, error.message
-        why = self.hindrance(action.fault) or cluster.faults.refusal(fault)
+        why = self.hindrance(action.fault) or cluster.faults.refusal_reason(fault)
         off = [node for node in fault.targets if node in cluster.machines and not cluster.is_running(node)]
         if why is None and off:
             why = f"{', '.join(off)} is not running"
@@ -212,7 +212,7 @@ class Player:
         self._note_hit(number, action, fault)
         self.scene.say(f"  {action.fault} {' '.join(fault.targets)}".rstrip())
         try:
-            active = faults.inject(fault, drawn=True)
+            active = faults.inject(fault, generated=True)
         except FaultError as error:
             self.scene.say(f"  {error.message}")
             for left in [one for one in faults.active if one.id not in known and one.fault is fault]:
@@ -247,8 +247,8 @@ def play_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int
                             changes, known_as)
     schedule = repertoire.draw(seed, seconds)
     (context.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
-    where = place(context.cluster.driver.name)
-    player = Player(context, schedule, lambda fault: next(iter(hindrances([fault], where)), None), heals_all=True)
+    where = local_environment(context.cluster.driver.name)
+    player = Player(context, schedule, lambda fault: next(iter(unmet_requirements([fault], where)), None), heals_all=True)
     player.play()
     if not player.confirmed:
         raise FaultError(f"none of the {len(schedule.actions)} actions of the chaos took effect")

@@ -24,7 +24,7 @@ from pydantic import Field, ValidationError, field_validator, model_validator
 from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.base import family_of
-from fenceline.faults.samples import drawn
+from fenceline.faults.samples import chaos_samples
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.strict import Strict
 from fenceline.model.units import Duration
@@ -101,7 +101,7 @@ class Profile(Strict):
         """The faults that may be drawn, each with its weight, by name; a defect only where it is named itself."""
         shares: dict[str, list[str]] = {}
         for name in FAULTS:
-            if drawn(FAULTS[name]):
+            if chaos_samples(FAULTS[name]):
                 shares.setdefault(family(name), []).append(name)
         found = {name: self.families.get(title, 0) / len(names) for title, names in shares.items() for name in names}
         found |= self.faults

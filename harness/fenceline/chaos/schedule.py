@@ -25,9 +25,9 @@ import yaml
 from pydantic import Field, ValidationError, model_validator
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults import FAULTS, Fault, lasts, make_fault
-from fenceline.faults.claims import Once
-from fenceline.faults.fitting import misfit
+from fenceline.faults import FAULTS, Fault, duration_of, make_fault
+from fenceline.faults.claims import OneShot
+from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.host_access import named_folders
@@ -84,7 +84,7 @@ class Action(Strict):
 
 def ends_after(fault: Fault) -> float | None:
     """After how many seconds ``fault`` is over where its action says no ``for``; None: it stays."""
-    return lasts(fault) or (0.0 if isinstance(fault, Once) else None)
+    return duration_of(fault) or (0.0 if isinstance(fault, OneShot) else None)
 
 
 def _written(value: Any) -> str:
@@ -228,7 +228,7 @@ def resolved(fault: str, parameters: Mapping[str, Any], node_of: Callable[[str],
         if isinstance(value, list | tuple):
             return tuple(named(part) for part in value)
         return node_of(value) if is_word(value) else value
-    return {name: named(value) if name in types and types[name].thing is NODE else value
+    return {name: named(value) if name in types and types[name].entity is NODE else value
             for name, value in parameters.items()}
 
 
@@ -250,7 +250,7 @@ def problems(schedule: Schedule, topology: Topology) -> Iterator[str]:
 
     for number, action in enumerate(schedule.actions):
         try:
-            why = misfit(make_fault(action.fault, **resolved(action.fault, action.parameters, node_of)), topology)
+            why = incompatibility(make_fault(action.fault, **resolved(action.fault, action.parameters, node_of)), topology)
             if why:
                 yield f"actions.{number}: {why}"
             if action.after is not None:

@@ -11,8 +11,8 @@ from typing import Any
 from fenceline.chaos.schedule import SERVES_NOW, Action, resolved
 from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS, make_fault
-from fenceline.faults.parameters import NETWORK, Several, types_of
-from fenceline.faults.says import Says
+from fenceline.faults.parameters import NETWORK, NameList, types_of
+from fenceline.faults.step_text import StepText
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import roles
 
@@ -81,19 +81,19 @@ class Speaker:
         known = {role: node for node, role in self._role_of.items()}
         return lambda words: serving if words == SERVES_NOW else known.get(words, words.removeprefix("node "))
 
-    def _filled(self, cls: type, says: Says, action: Action, wanted: Sequence[Any], serving: Sequence[str],
+    def _filled(self, cls: type, says: StepText, action: Action, wanted: Sequence[Any], serving: Sequence[str],
                 whole: bool) -> str | None:
-        words = says.words("when")
+        words = says.placeholders("when")
         ways = [list(self._fills(cls, name, kind, action, wanted)) for name, kind in words]
         for fills in itertools.islice(itertools.product(*ways), _WAYS):
             filled = dict(zip((name for name, _ in words), fills, strict=True))
             if all(self._means(cls, says, {name: fill.values[number] for name, fill in filled.items()}, one, node,
                                whole)
                    for number, (one, node) in enumerate(zip(wanted, serving, strict=True))):
-                return says.filled("when", lambda name, kind, filled=filled: filled[name].text)
+                return says.render("when", lambda name, kind, filled=filled: filled[name].text)
         return None
 
-    def _means(self, cls: type, says: Says, words: dict[str, Any], wanted: Any, serving: str, whole: bool) -> bool:
+    def _means(self, cls: type, says: StepText, words: dict[str, Any], wanted: Any, serving: str, whole: bool) -> bool:
         """Whether the sentence with ``words`` means the fault ``wanted`` while ``serving`` serves."""
         stage = SimpleNamespace(cluster=SimpleNamespace(topology=self.topology, serving=lambda service: serving),
                                 node=self._name_of(serving))
@@ -106,7 +106,7 @@ class Speaker:
                      value for name, value in given.items()}
             if whole:
                 return make_fault(cls.name, **given) == wanted
-            return all(types[name].read(value) == getattr(wanted, name) for name, value in given.items())
+            return all(types[name].parse(value) == getattr(wanted, name) for name, value in given.items())
         except (FencelineError, AttributeError, KeyError, ValueError, TypeError, IndexError):
             return False  # it asks the cluster that stands, or is no such fault
 
@@ -121,9 +121,9 @@ class Speaker:
                 yield _Fill(text, (meant or text,) * count)
             return
         types = types_of(cls)
-        said = kind or (types[name].said if name in types else name)
+        said = kind or (types[name].placeholder_kind if name in types else name)
         if said == "node":
-            if name in types and not isinstance(types[name], Several) and isinstance(values[0], str):
+            if name in types and not isinstance(types[name], NameList) and isinstance(values[0], str):
                 moves = action.parameters.get(name) == SERVES_NOW
                 yield _Fill(SERVES_NOW if moves else self.node(values[0]), values)
             else:

@@ -10,7 +10,7 @@ from fenceline.chaos.episode import Stage
 from fenceline.cluster.cluster import ClusterOptions
 from fenceline.core.progress import Progress
 from fenceline.core.project import Project
-from fenceline.faults.requirements import hindrances, place
+from fenceline.faults.requirements import unmet_requirements, local_environment
 from fenceline.scenario.pool import ClusterPool
 
 
@@ -19,10 +19,10 @@ def on_stage(folder: Path, project: Project, driver: str, uri: str | None, histo
              say: Callable[[str], None], reuse_worlds: bool = False) -> Iterator[Stage]:
     """Where episodes are played, on machines of ``driver``; what stands is taken down at the end, by Ctrl-C too.
     ``reuse_worlds`` as for ``ClusterPool``."""
-    where = place(driver, uri)
+    where = local_environment(driver, uri)
 
     def hindrance(fault: str) -> str | None:
-        return next(iter(hindrances([fault], where)), None)
+        return next(iter(unmet_requirements([fault], where)), None)
     pool = ClusterPool(ClusterOptions(driver, uri), Progress(say), reuse_worlds=reuse_worlds)
     try:
         yield Stage(pool, folder, project.topologies, hindrance, history)

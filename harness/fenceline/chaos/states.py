@@ -12,7 +12,7 @@ from enum import StrEnum
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.faults.base import part_hit
+from fenceline.faults.base import affected_part_of
 from fenceline.judge.exclusive import CUTTING
 from fenceline.judge.timeline.history import resource_key
 from fenceline.model.event import Event, is_fencing
@@ -213,7 +213,7 @@ class Course:
 
     def role(self, node: str | None, fault: str = "") -> str:
         """What ``node`` is to the cluster now; None is the cluster itself."""
-        if part := part_hit(fault):
+        if part := affected_part_of(fault):
             return part
         if node is None:
             return "cluster"

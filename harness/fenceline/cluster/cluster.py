@@ -23,7 +23,7 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, H
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.core.wait import POLL_INTERVAL_S, poll_until
-from fenceline.faults.site import Faults
+from fenceline.faults.cluster_handle import Faults
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced

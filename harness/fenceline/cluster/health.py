@@ -12,15 +12,15 @@ from fenceline.model.storage import kinds_in
 from fenceline.stacks.state import ClusterState
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
 
 
-def problems_of(cluster: Site) -> list[str]:
+def problems_of(cluster: ClusterHandle) -> list[str]:
     """What is wrong with ``cluster``, in words, the cause before its effects; empty if it is whole."""
     found = [f"{node} is {machine.power()}" for node, machine in cluster.machines.items()
              if machine.power() is not Power.ON]
     found += [f"the fault {active.fault.name} is still in force" for active in (
-        cluster.faults.in_the_way if cluster.faults else ())]
+        cluster.faults.blocking_recovery if cluster.faults else ())]
     if found:
         return found
     found += [f"{node} has not joined: its agent reports no quorum" for node in cluster.topology.cluster_nodes
@@ -43,17 +43,17 @@ def problems_of(cluster: Site) -> list[str]:
     return found
 
 
-def _who_wanted_to_fence(cluster: Site) -> set[str]:
+def _who_wanted_to_fence(cluster: ClusterHandle) -> set[str]:
     return {event.node for event in cluster.log.events() if event.kind == "unclean"}
 
 
-def is_quorate_and_complete(cluster: Site, node: str) -> bool:
+def is_quorate_and_complete(cluster: ClusterHandle, node: str) -> bool:
     """Whether ``node`` itself sees every member and quorum."""
     quorum = cluster.agents.quorum_of(node)
     return quorum is not None and quorum["quorate"] and set(quorum["members"]) == cluster.stack.members_seen_by(node)
 
 
-def state_problems(cluster: Site, state: ClusterState) -> list[str]:
+def state_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:
     """What the cluster's own view says is wrong."""
     topology, found = cluster.topology, []
     for service in topology.services:

@@ -1,5 +1,9 @@
-"""Every fault that Fenceline can inject: a class each, in the modules of this folder, which the registry finds."""
+"""The faults that Fenceline can inject, and the framework that injects and heals them.
 
-from fenceline.faults.base import FAULTS, ActiveFault, Fault, FaultControl, lasts, make_fault
+Each fault is one class in a sub-package. The registry finds it through the ``fenceline.faults`` entry point. See
+``fenceline.faults.base.Fault`` for what a fault class provides.
+"""
+
+from fenceline.faults.base import FAULTS, ActiveFault, Fault, FaultControl, duration_of, make_fault
 
 __all__ = ["FAULTS", "ActiveFault", "Fault", "FaultControl", "lasts", "make_fault"]

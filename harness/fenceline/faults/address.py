@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.background import start_worker, stop_worker, worker_of
-from fenceline.faults.base import OnCluster, fault, observed
+from fenceline.faults.base import OnCluster, fault, wait_for_event
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.machines.frames import Watch
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model.addressing import device
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -36,7 +36,7 @@ _ASKED_AGAIN = 2.0  # s after which a client's host asks anew for the owner of a
 class _AddressFault(OnCluster):
     service: Annotated[Service, "that has an address"]
 
-    def _vip(self, cluster: Site) -> tuple[str, str]:
+    def _vip(self, cluster: ClusterHandle) -> tuple[str, str]:
         """The address, and its network."""
         settings = cluster.topology.services.get(self.service)
         if settings is None or settings.vip is None:
@@ -57,7 +57,7 @@ class VipStranger(_AddressFault):
     # does
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
-    says: ClassVar[tuple[Says, ...]] = (Says("a stranger answers for the VIP of <service>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("a stranger answers for the VIP of <service>"),)
 
     def costs(self, topology: Topology) -> Impact:
         # clients ask whom they heard last: nothing that the cluster does helps them
@@ -71,7 +71,7 @@ class VipStranger(_AddressFault):
         number = list(topology.services).index(self.service) if self.service in topology.services else ""
         return f"stranger{number}"
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         from scapy.layers.l2 import ARP, Ether  # 0.4 s to import: only when needed
         vip, network = self._vip(cluster)
         port = cluster.fabric.plug_in(self._port(cluster.topology), network)
@@ -93,21 +93,21 @@ class VipStranger(_AddressFault):
 
         start_worker(cluster, self, turn, 0.0)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         vip, _ = self._vip(cluster)
 
         def is_claim(event: Any) -> bool:
             return event.kind == "arp" and event.data.get("ip") == vip and event.data.get("mac") == STRANGER_MAC
-        waited = observed(cluster, is_claim, 5, f"a stranger's claim to {vip} on the wire", since_ns)
+        waited = wait_for_event(cluster, is_claim, 5, f"a stranger's claim to {vip} on the wire", since_ns)
         return {"mac": STRANGER_MAC, "claimed_after_s": round(waited, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         try:
             stop_worker(cluster, self)
         finally:
             cluster.fabric.unplug(self._port(cluster.topology))
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if worker_of(cluster, self) is not None or cluster.fabric.is_plugged(self._port(cluster.topology)):
             raise FaultError("the stranger is still there")
         return {"stranger": "gone"}
@@ -126,7 +126,7 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
     # never drawn: with it no new owner can announce itself, and that it does is a promise
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
-    says: ClassVar[tuple[Says, ...]] = (Says("nobody hears who announces the VIP of <service>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("nobody hears who announces the VIP of <service>"),)
 
     @property
     def _table(self) -> str:
@@ -136,13 +136,13 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
         # clients find the new owner when they ask again, as they do for who does not answer
         return Impact(slower_s=_ASKED_AGAIN)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         vip, network = self._vip(cluster)
         topology = cluster.topology
         cards = [(node, network) for node in topology.nodes_in(network)]
         cluster.fabric.drop(self._table, [Drop(_announcements(vip), cards)])
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         vip, network = self._vip(cluster)
         fabric, owner = cluster.fabric, cluster.services.owner(self.service)
 
@@ -160,7 +160,7 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
             raise FaultError(f"not confirmed: {dropped} announcements of {vip} dropped, {heard} heard")
         return {"dropped": dropped, "heard": heard}
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
-        if self._is_there(cluster):
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
             raise FaultError("the rule that drops announcements is still there")
         return {"rule": "gone"}

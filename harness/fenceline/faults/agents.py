@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import fault
-from fenceline.faults.claims import Claim, inside
+from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import InGuest
 from fenceline.faults.parameters import Choice, Seconds, Service
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model.cost import Impact
 from fenceline.stacks.offers import agent_file
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -37,19 +37,19 @@ class _Agent(InGuest):
     """Another program in the place of the agent of ``service``'s daemon, by a bind mount: a reboot takes it away. Not a
     fault of its own."""
 
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("<service> does what it is told again on <node>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<service> does what it is told again on <node>"),)
 
     service: Service
     action: Annotated[str, Choice(_ACTIONS)] = "stop"
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside(f"the agent of {self.service}", self.node)})
+        return frozenset({guest_claim(f"the agent of {self.service}", self.node)})
 
     def _effect(self) -> str:
         """What becomes of the action, in shell; $r is what the program would end with."""
         raise NotImplementedError
 
-    def _file(self, cluster: Site) -> str:
+    def _file(self, cluster: ClusterHandle) -> str:
         settings = cluster.topology.services.get(self.service)
         has_agents = settings is not None and not cluster.topology.stack.runs_everywhere
         file = agent_file(settings) if has_agents else None
@@ -77,7 +77,7 @@ esac
 exec {self._folder}/{file.rpartition("/")[2]} "$@"
 """
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         file, folder = self._file(cluster), self._folder
         program = shlex.quote(self._program(file, cluster.topology))
         done = cluster.session(self.node).run(
@@ -88,22 +88,22 @@ exec {self._folder}/{file.rpartition("/")[2]} "$@"
             raise FaultError(f"the agent of {self.service} on {self.node} has such a fault already" if done.status == 3
                              else f"the agent of {self.service} on {self.node} can't be replaced: {done.err.strip()}")
 
-    def _probe(self, cluster: Site) -> tuple[int, float]:
+    def _probe(self, cluster: ClusterHandle) -> tuple[int, float]:
         """How the agent ends, and after how long (s), when it is asked for what only ours knows."""
         asked = f"timeout {_PATIENCE} {self._file(cluster)} fenceline >/dev/null 2>&1"
         out = self._run(cluster, f"B=$(date +%s%N); {asked}; echo $? $(($(date +%s%N) - B))").split()
         return int(out[0]), int(out[1]) / 1e9
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         file = self._file(cluster)
         return f"! grep -q ' {file} ' /proc/mounts || umount -l {file} || exit 1; rm -rf {self._folder}"
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
         with contextlib.suppress(FencelineError):  # what the cluster has given up it takes up again when it is told to
             cluster.stack.cleanup()
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
         if status in (_PROBED, 124):
             raise FaultError(f"the agent of {self.service} on {self.node} is still not its own")
@@ -120,8 +120,8 @@ class AgentFails(_Agent):
         "node={active} service={service} action=stop",
         "node={standby} service={service} action=start",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the <action:start|stop> of <service> begins to fail on <node>",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <action:start|stop> of <service> begins to fail on <node>",
              given="the <action:start|stop> of <service> fails on <node>"),
     )
     needs: ClassVar[tuple[str, ...]] = ("agent {service}",)
@@ -129,7 +129,7 @@ class AgentFails(_Agent):
     def _effect(self) -> str:
         return "exit $r"
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
         if status != _PROBED:
             raise FaultError(f"not confirmed: the agent of {self.service} on {self.node} is its own (it ended with "
@@ -154,8 +154,8 @@ class AgentSlow(_Agent):
         "node={standby} service={service} action=start seconds=10",
         "node={active} service={service} action=stop seconds=2min",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the <action:start|stop> of <service> begins to take <seconds> longer on <node>",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <action:start|stop> of <service> begins to take <seconds> longer on <node>",
              given="the <action:start|stop> of <service> takes <seconds> longer on <node>"),
     )
     needs: ClassVar[tuple[str, ...]] = ("agent {service}",)
@@ -163,7 +163,7 @@ class AgentSlow(_Agent):
     def _effect(self) -> str:
         return f"sleep {self.seconds:g}"
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
         if status not in (_PROBED, 124) or seconds < min(self.seconds, _PATIENCE):
             raise FaultError(f"not confirmed: the agent of {self.service} on {self.node} ended with {status} after "
@@ -212,17 +212,17 @@ class MountBusy(InGuest):
         "node={active} service={service} by=process",
         "node={active} service={service} by=kernel",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("a process keeps the mount of <service> busy on <node>"),
-        Says("the kernel keeps the mount of <service> busy on <node>", by="kernel"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("a process keeps the mount of <service> busy on <node>"),
+        StepText("the kernel keeps the mount of <service> busy on <node>", by="kernel"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("nothing keeps the mount of <service> busy on <node> any more"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("nothing keeps the mount of <service> busy on <node> any more"),)
     needs: ClassVar[tuple[str, ...]] = ("mount {service}",)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside(f"the mount of {self.service}", self.node)})
+        return frozenset({guest_claim(f"the mount of {self.service}", self.node)})
 
-    def _mountpoint(self, cluster: Site) -> str:
+    def _mountpoint(self, cluster: ClusterHandle) -> str:
         settings = cluster.topology.services.get(self.service)
         if settings is None or settings.filesystem is None:
             raise FaultError(f"no service {self.service!r} with a file system in {cluster.topology.name}")
@@ -232,7 +232,7 @@ class MountBusy(InGuest):
     def _pid_file(self) -> str:
         return f"/run/fenceline-busy-{self.service}.pid"
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         mountpoint, pid = self._mountpoint(cluster), self._pid_file
         program = (f"sh -c 'echo $$ > {pid}; cd {mountpoint} && exec sleep 1000000'" if self.by == "process" else
                    f"python3 -S -c {shlex.quote(_HIDDEN)} {mountpoint} {pid}")
@@ -245,7 +245,7 @@ class MountBusy(InGuest):
                               4: f"{mountpoint} is not mounted on {self.node}"}.get(
                                   done.status, f"nothing could be started on {self.node}: {done.err.strip()}"))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         mountpoint = self._mountpoint(cluster)
         out = self._run(cluster, f"python3 -S -c {shlex.quote(_IS_BUSY)} {mountpoint}; fuser -m {mountpoint} "
                                  f"2>/dev/null; echo; cat {self._pid_file} 2>/dev/null").splitlines()
@@ -256,11 +256,11 @@ class MountBusy(InGuest):
                              f"{users or 'nobody'}, kept busy by {pid or 'nobody'}")
         return {"umount": "EBUSY", "fuser": "sees it" if is_seen else "does not see it"}
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return (f"[ ! -s {self._pid_file} ] || kill -KILL $(cat {self._pid_file}) 2>/dev/null; "
                 f"rm -f {self._pid_file}")
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not cluster.session(self.node).run(f"[ ! -e {self._pid_file} ]", within=20, check=False).ok:
             raise FaultError(f"what keeps the mount of {self.service} busy on {self.node} is still there")
         return {"process": "gone"}

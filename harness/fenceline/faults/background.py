@@ -1,4 +1,6 @@
-"""Faults that must go on doing something: a thread each, that ends when the fault is healed or its cluster is gone."""
+"""Background workers for faults that keep acting. Each is a thread that ends when its fault is healed or its cluster is
+gone.
+"""
 
 from __future__ import annotations
 
@@ -10,21 +12,23 @@ from fenceline.core.clock import Clock, Flag, Task
 from fenceline.core.errors import FaultError, FencelineError
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
 
-_END_WITHIN = 10.0  # s that one turn of a loop may take to end
+_STOP_TIMEOUT_S = 10.0  # time that the last iteration may take
 
 
-#: One round of a loop: False ends it, a number is the pause (s) to the next round where it is not the usual one.
-Turn = Callable[[], bool | float | None]
+#: One iteration of a worker. It returns False to end the loop, or a number of seconds to override the next pause.
+Iteration = Callable[[], bool | float | None]
 
 
 class Worker:
-    """Calls ``turn`` every ``pause`` seconds until it is stopped, ``turn`` fails, or returns False. What fails by a
-    mistake is also told to ``broken``."""
+    """Calls ``iteration`` every ``pause_s`` seconds until it is stopped, or ``iteration`` raises or returns False.
 
-    def __init__(self, name: str, turn: Turn, pause: float, broken: Callable[[str], None], clock: Clock) -> None:
-        self._turn, self._pause, self._broken = turn, pause, broken
+    An unexpected exception is also reported to ``on_bug``.
+    """
+
+    def __init__(self, name: str, iteration: Iteration, pause_s: float, on_bug: Callable[[str], None], clock: Clock) -> None:
+        self._iteration, self._pause_s, self._on_bug = iteration, pause_s, on_bug
         self._name = name
         self._stop = Flag(clock)
         self.problem: str | None = None
@@ -32,62 +36,62 @@ class Worker:
 
     def _loop(self) -> None:
         try:
-            while (said := self._turn()) is not False:
-                if self._stop.wait(self._pause if said is None or said is True else max(0.0, said)):
+            while (result := self._iteration()) is not False:
+                if self._stop.wait(self._pause_s if result is None or result is True else max(0.0, result)):
                     return
-        except (FencelineError, OSError) as error:  # its cluster may be gone; whoever heals is told
+        except (FencelineError, OSError) as error:  # the cluster may be gone; stop() reports the problem
             self.problem = str(error)
-        except Exception as error:  # a mistake of ours: from here on the fault is not what it says
+        except Exception as error:  # a bug in the harness: the fault no longer does what the log says
             self.problem = repr(error)
-            self._broken(f"the {self._name} ended early: {error!r}")
+            self._on_bug(f"the {self._name} ended early: {error!r}")
 
     def stop(self) -> None:
-        """Ends it and waits for its end.
+        """Stop the worker and wait for it.
 
         Raises:
-            FaultError: it does not end, or had ended with a problem.
+            FaultError: If it does not stop in time, or has already failed.
         """
         self._stop.set()
-        if not self._task.join(_END_WITHIN):
+        if not self._task.join(_STOP_TIMEOUT_S):
             raise FaultError(f"{self._name} does not end")
         if self.problem:
             raise FaultError(f"{self._name} ended early: {self.problem}")
 
     @property
     def is_alive(self) -> bool:
-        """Whether it goes on."""
+        """Whether the worker is still running."""
         return self._task.is_alive
 
 
-# a fault is a frozen value and keeps nothing itself
+# Faults are frozen values, so their workers are kept here.
 _workers: weakref.WeakKeyDictionary[Any, dict[Any, Worker]] = weakref.WeakKeyDictionary()
 
 
-def start_worker(cluster: Site, fault: Any, turn: Turn, pause: float) -> None:
-    """Begins the background work of ``fault``.
+def start_worker(cluster: ClusterHandle, fault: Any, iteration: Iteration, pause_s: float) -> None:
+    """Start the background worker of a fault.
 
     Raises:
-        FaultError: the same fault is at work already.
+        FaultError: If an identical fault already has one.
     """
-    mine = _workers.setdefault(cluster.faults, {})
-    if fault in mine:
-        raise FaultError(f"{fault.name} is in force already")
-    def broken(reason: str) -> None:
+    workers = _workers.setdefault(cluster.faults, {})
+    if fault in workers:
+        raise FaultError(f"{fault.name} is already active")
+    def report_bug(reason: str) -> None:
         cluster.log.record("scenario", None, "broken", {"reason": reason})
-    mine[fault] = Worker(f"fault {fault.name}", turn, pause, broken, cluster.clock)
+    workers[fault] = Worker(f"fault {fault.name}", iteration, pause_s, report_bug, cluster.clock)
 
 
-def stop_worker(cluster: Site, fault: Any) -> None:
-    """Ends the background work of ``fault``, if there is any.
+def stop_worker(cluster: ClusterHandle, fault: Any) -> None:
+    """Stop the background worker of a fault, if it has one.
 
     Raises:
-        FaultError: it had ended early, or does not end.
+        FaultError: If the worker has already failed, or does not stop in time.
     """
     worker = _workers.get(cluster.faults, {}).pop(fault, None)
     if worker is not None:
         worker.stop()
 
 
-def worker_of(cluster: Site, fault: Any) -> Worker | None:
-    """The background work of ``fault``, if it has begun."""
+def worker_of(cluster: ClusterHandle, fault: Any) -> Worker | None:
+    """Return the background worker of a fault, or None if it has none."""
     return _workers.get(cluster.faults, {}).get(fault)

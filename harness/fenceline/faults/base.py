@@ -1,4 +1,7 @@
-"""What a fault is, and the one that injects them: journal first, then inject, confirm, heal, confirm healed."""
+"""The fault protocol, the fault registry, and the controller that injects and heals faults.
+
+A fault goes through five stages: journal entry, inject, confirm, heal, confirm healed.
+"""
 
 from __future__ import annotations
 
@@ -10,35 +13,51 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from fenceline.core.errors import FaultError, FencelineError, CommandIgnored, Timeout
 from fenceline.core.registry import Registry
-from fenceline.faults.claims import Claim, Claims, Once, gone_with
-from fenceline.faults.parameters import Node, read, types_of
-from fenceline.faults.says import Says
+from fenceline.faults.claims import Claim, ClaimTracker, OneShot, ended_by_restart_of
+from fenceline.faults.parameters import Node, parse_parameters, types_of
+from fenceline.faults.step_text import StepText
 from fenceline.model.event import is_event
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.cost import Impact
     from fenceline.model.topology import Topology
 
 
 class Fault(Protocol):
-    """A frozen dataclass: a fault with its parameters, what it costs, and its undo.
+    """A fault with its parameters, its impact and the action that undoes it.
 
-    ``costs`` says what is taken away while it is in force, whatever the parameters name: that there is no such node
-    is said by ``inject``. The judge goes by it alone.
+    A fault class is a frozen dataclass with the ``@fault`` decorator. Its fields are the parameters (see
+    ``fenceline.faults.parameters``), and the first paragraph of its docstring is its entry in the user reference.
 
-    ``confirm`` and ``confirm_healed`` return what was observed, independently of the command that did it, and
-    raise ``FaultError`` where it is not so. ``heal`` works on a node that is hung, fenced or cut off, and may be
-    repeated. ``claims(topology)`` says what it holds meanwhile (``fenceline.faults.claims``), ``needs`` what there
-    must be of the topology, the host and the guests (``fenceline.faults.fitting``, ``fenceline.faults.requirements``).
-    One that ends by itself says so by ``lasts`` (``ending``), one whose healing may take longer than a boot by
-    ``heals_within(cluster)``, in s. ``says`` and ``heal_says`` are its sentences (``fenceline.faults.says``); where the
-    latter are said though none is in force, its ``heal_other(cluster, **parameters)``, if it has one, undoes what else
-    had that effect, and says whether it could.
-    ``samples`` are the parameters by which it is shown what it costs (``fenceline.steps.fault_costs``),
-    ``drawn`` those by which chaos draws it, where that is not all of them: none, where it is a defect, under which no
-    cluster keeps its promises. ``on_serving`` True: it is always drawn for "the node that serves now", as it has no
-    effect elsewhere; False: never.
+    Required members:
+        name: The name in commands, schedules and the event log.
+        targets: The machines that the fault acts on.
+        impact: What the cluster loses while the fault is active. The judge knows nothing else about a fault. It must
+            not raise if a parameter names an unknown node; ``inject`` reports that.
+        inject: Cause the fault.
+        confirm: Observe the effect independently of the command that caused it, and return the evidence. Raise
+            ``FaultError`` if there is no effect.
+        heal: Undo the fault. It must be idempotent, and must work on a node that is hung, fenced or disconnected.
+        confirm_healed: Like ``confirm``, for the end of the effect.
+
+    Optional members:
+        inject_steps, heal_steps: The Gherkin steps that inject and heal it (``fenceline.faults.step_text``).
+        claims(topology): The resources that it holds while active (``fenceline.faults.claims``).
+        needs: Its requirements on the topology (``fenceline.faults.compatibility``) and on the host and guests
+            (``fenceline.faults.requirements``).
+        incompatibility(topology): Why it cannot be injected, if ``needs`` cannot express that; otherwise None.
+        duration_s: Seconds after which it ends by itself.
+        tolerated_s(topology): Seconds for which the cluster tolerates it without any impact.
+        heal_timeout_s(cluster): Seconds that healing may take, if that can be longer than a boot.
+        heal_untracked(cluster, **parameters): Called when a heal step finds no matching active fault. It undoes the
+        same effect from another cause, such as fencing, and returns whether it could.
+        affected_part: The part of its targets that it affects, if not the whole machine: "fencing device".
+        samples: Example parameters for the impact reference (``fenceline.faults.samples``).
+        chaos_samples: The samples that chaos campaigns use; the default is ``samples``. Leave it empty for a fault
+            under which no cluster can hold its invariants.
+        on_serving_node: True if chaos must aim it at "the node that serves now", because it has no effect elsewhere.
+            False if chaos must never do so.
     """
 
     name: ClassVar[str]
@@ -46,15 +65,15 @@ class Fault(Protocol):
     @property
     def targets(self) -> tuple[str, ...]: ...
     def costs(self, topology: Topology) -> Impact: ...
-    def inject(self, cluster: Site) -> None: ...
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]: ...
-    def heal(self, cluster: Site) -> None: ...
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]: ...
+    def inject(self, cluster: ClusterHandle) -> None: ...
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]: ...
+    def heal(self, cluster: ClusterHandle) -> None: ...
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]: ...
 
 
 @dataclass(frozen=True)
 class OnNode:
-    """What every fault of one machine has: the machine, which is what it hits."""
+    """Base class of faults that target one machine, ``node``."""
 
     node: Node
 
@@ -63,97 +82,102 @@ class OnNode:
         return (self.node,)
 
 
-class EndsByItself:
-    """What a fault has that ends after its parameter ``seconds``, healed or not."""
+class TimeLimited:
+    """Mixin for faults that end after their ``seconds`` parameter, even if they are not healed."""
 
     seconds: float
 
     @property
     def lasts(self) -> float:
-        """After how long it ends (s)."""
+        """Seconds after which the fault ends."""
         return self.seconds
 
 
 class OnCluster:
-    """What every fault has that hits no machine in particular."""
+    """Mixin for faults that target no particular machine."""
 
     @property
     def targets(self) -> tuple[str, ...]:
         return ()
 
 
-def lasts(fault: Fault) -> float | None:
-    """After how many seconds ``fault`` ends by itself; None: only by being healed. Its class says it as ``lasts``."""
+def duration_of(fault: Fault) -> float | None:
+    """Return the seconds after which a fault ends by itself, or None if only healing ends it."""
     return getattr(fault, "lasts", None)
 
 
-def part_hit(name: str) -> str:
-    """What of its targets the fault called ``name`` hits, where that is not the machine itself: "fencing device"; else
-    "". Its class says it as ``hits``."""
+def affected_part_of(name: str) -> str:
+    """Return the part of its targets that the named fault affects ("fencing device"), or "" for the whole machine."""
     return getattr(FAULTS.get(name), "hits", "")
 
 
-def ending(fault: Fault, topology: Topology) -> dict[str, Any]:
-    """How ``fault`` ends where nobody heals it, as ``fault.begin`` carries it: after so many seconds, at once, or with
-    the next start of some machines; and for how long the cluster bears it as if nothing was, where its class says so
-    (``borne(topology)``, in s)."""
-    told: dict[str, Any] = {}
-    borne_s = fault.borne(topology) if hasattr(fault, "borne") else 0.0
-    if borne_s:
-        told["borne_s"] = borne_s
-    if lasts(fault) is not None:
-        told["lasts_s"] = lasts(fault)
-    if isinstance(fault, Once):
-        told["once"] = True
-    machines = gone_with(fault, topology)
+def ending_fields(fault: Fault, topology: Topology) -> dict[str, Any]:
+    """Return the fields of the ``fault.begin`` event that describe how a fault ends if it is not healed.
+
+    Returns:
+        The keys that apply, out of ``borne_s`` (seconds for which the cluster tolerates it), ``lasts_s`` (seconds until
+        it ends), ``once`` (it is over as soon as it is injected) and ``gone_with`` (the machines whose restart ends
+        it).
+    """
+    event_fields: dict[str, Any] = {}
+    tolerated_s = fault.borne(topology) if hasattr(fault, "borne") else 0.0
+    if tolerated_s:
+        event_fields["borne_s"] = tolerated_s
+    if duration_of(fault) is not None:
+        event_fields["lasts_s"] = duration_of(fault)
+    if isinstance(fault, OneShot):
+        event_fields["once"] = True
+    machines = ended_by_restart_of(fault, topology)
     if machines:
-        told["gone_with"] = list(machines)
-    return told
+        event_fields["gone_with"] = list(machines)
+    return event_fields
 
 
-#: Every fault that can be injected, by its name.
+#: All faults that can be injected, by name.
 FAULTS: Registry[type] = Registry("fault")
 
 
 def fault(cls: type) -> type:
-    """Registers a fault class under its ``name``.
+    """Class decorator that registers a fault under its ``name``.
 
     Raises:
-        TypeError: its name is taken, or it is not what a fault is: said here, and not by a cluster that stands.
+        TypeError: If the name is taken or the class does not implement ``Fault``. Checking at import time avoids a
+            failure after a cluster has been built.
     """
     name = getattr(cls, "name", None)
-    who = f"{cls.__name__}: the fault {name!r}"
+    subject = f"{cls.__name__}: the fault {name!r}"
     if not isinstance(name, str):
-        raise TypeError(f'{cls.__name__}: a fault has a name: say name: ClassVar[str] = "..."')
+        raise TypeError(f'{cls.__name__}: a fault needs a name: add name: ClassVar[str] = "..."')
     if "__dataclass_fields__" not in vars(cls):
-        raise TypeError(f"{who} is no dataclass: write @dataclass(frozen=True) between @fault and the class")
-    if cls.__doc__.startswith(f"{cls.__name__}("):  # dataclass's own
-        raise TypeError(f"{who} has no docstring, which is what people read of it")
+        raise TypeError(f"{subject} is not a dataclass: write @dataclass(frozen=True) between @fault and the class")
+    if cls.__doc__.startswith(f"{cls.__name__}("):  # the default docstring of a dataclass
+        raise TypeError(f"{subject} has no docstring: add one, it becomes the entry in the fault reference")
     if not callable(getattr(cls, "costs", None)):
-        raise TypeError(f"{who} does not say what it costs (costs(topology) -> Cost): what may be demanded of the "
-                        "cluster meanwhile would not be known")
-    missing = [part for part in ("targets", "inject", "confirm", "heal", "confirm_healed") if not hasattr(cls, part)]
+        raise TypeError(f"{subject} does not declare its impact: add impact(topology) -> Impact, so that the judge knows what to require of the cluster while the fault is active")
+    missing = [member for member in ("targets", "inject", "confirm", "heal", "confirm_healed") if not hasattr(cls, member)]
     if missing:
-        raise TypeError(f"{who} has no {', no '.join(missing)}")
-    for sentences in ("says", "heal_says"):
-        said = getattr(cls, sentences, ())
-        if not isinstance(said, tuple) or not all(isinstance(one, Says) for one in said):
-            raise TypeError(f'{who}: {sentences} is a tuple: (Says("..."),)')
-    types_of(cls)  # or its error
+        raise TypeError(f"{subject} has no {', no '.join(missing)}")
+    for attribute in ("says", "heal_says"):
+        step_texts = getattr(cls, attribute, ())
+        if not isinstance(step_texts, tuple) or not all(isinstance(step_text, StepText) for step_text in step_texts):
+            raise TypeError(f'{subject}: {attribute} must be a tuple: (StepText("..."),)')
+    types_of(cls)  # raises if a parameter has no type
     return FAULTS.register(name, cls)
 
 
 def family_of(cls: type) -> tuple[str, str, str]:
-    """What the module of the fault class ``cls`` says of its faults as its FAMILY: title, where they are made, and what
-    undoes them."""
-    return getattr(sys.modules[cls.__module__], "FAMILY", (cls.__module__, "as its code says", "likewise"))
+    """Return the ``FAMILY`` of the module that defines a fault class: (title, how it is injected, how it is healed).
+
+    The title up to its first comma, in lower case, is the family's key in chaos profiles.
+    """
+    return getattr(sys.modules[cls.__module__], "FAMILY", (cls.__module__, "by a plug-in", "see the plug-in"))
 
 
 def make_fault(name: str, **parameters: Any) -> Fault:
-    """The fault ``name`` with ``parameters``.
+    """Create the named fault from parameters as a user writes them.
 
     Raises:
-        FaultError: no such fault or parameter, or one out of its range.
+        FaultError: If the fault or a parameter is unknown, or a value is out of range.
     """
     cls = FAULTS.get(name)
     if cls is None:
@@ -163,14 +187,20 @@ def make_fault(name: str, **parameters: Any) -> Fault:
     if unknown:
         raise FaultError(f"fault {name}: no parameter {', '.join(unknown)}; there are {', '.join(known)}")
     try:
-        return cls(**read(cls, parameters))
+        return cls(**parse_parameters(cls, parameters))
     except (TypeError, ValueError) as error:
         raise FaultError(f"fault {name}: {error}") from error
 
 
 @dataclass
 class ActiveFault:
-    """A fault in force. ``evidence`` is what confirmed it."""
+    """A fault that has been injected.
+
+    Attributes:
+        id: Its number in the event log.
+        entry: Its entry in the undo journal.
+        evidence: The observation that confirmed it; None if it is not confirmed.
+    """
 
     id: int
     fault: Fault
@@ -180,84 +210,87 @@ class ActiveFault:
     healed: bool = False
 
 
-_HEALED_ANEW = 2  # how often at most: who is shot more often than that is in a fence loop
+_MAX_HEAL_RETRIES = 2  # a node that is fenced more often than this during healing is in a fence loop
 
 
 class FaultControl:
-    """Injects and heals the faults of one cluster, in the journal and in the event log."""
+    """Injects and heals the faults of one cluster, and records them in the journal and the event log."""
 
-    def __init__(self, cluster: Site) -> None:
+    def __init__(self, cluster: ClusterHandle) -> None:
         self._cluster = cluster
         self._ids = itertools.count(1)
         self.active: list[ActiveFault] = []
 
-    def inject(self, fault: Fault, drawn: bool = False) -> ActiveFault:
-        """Injects ``fault`` and waits until it is confirmed. One that was ``drawn`` is one of many: that it took no
-        effect does not spoil what the others prove.
+    def inject(self, fault: Fault, generated: bool = False) -> ActiveFault:
+        """Inject a fault and wait until it is confirmed.
+
+        Args:
+            fault: The fault to inject.
+            generated: Whether a chaos campaign generated it. A generated fault is one of many, so the run stays valid
+                if it has no effect.
 
         Raises:
-            FaultError: it can't be injected, is refused, or took no effect: the run is INVALID.
+            FaultError: If the fault is refused, cannot be injected or has no effect. The run is then INVALID.
         """
         log = self._cluster.log
         parameters = asdict(fault)
-        refusal = self.refusal(fault)
+        refusal = self.refusal_reason(fault)
         if refusal is not None:
-            # nothing was done, costs anything or is to be healed; but whoever judges must know that it was not done
-            number = next(self._ids)
-            log.record("fault", None, "fault.begin", {"id": number, "fault": fault.name,
+            # Nothing was injected, so there is no impact and nothing to heal. The judge must still see the attempt.
+            fault_id = next(self._ids)
+            log.record("fault", None, "fault.begin", {"id": fault_id, "fault": fault.name,
                                                       "targets": list(fault.targets), "params": parameters, "cost": {}})
-            log.record("fault", None, "fault.unconfirmed", {"id": number, "reason": refusal})
+            log.record("fault", None, "fault.unconfirmed", {"id": fault_id, "reason": refusal})
             raise FaultError(refusal)
         entry = self._cluster.journal.begin("fault", name=fault.name, parameters=parameters)
-        number = next(self._ids)
-        begun = log.record("fault", None, "fault.begin", {
-            "id": number, "fault": fault.name, "targets": list(fault.targets), "params": parameters,
-            "cost": fault.costs(self._cluster.topology).as_dict(), **({"drawn": True} if drawn else {}),
-            **ending(fault, self._cluster.topology)})
-        active = ActiveFault(number, fault, entry, begun.t_ns)
+        fault_id = next(self._ids)
+        begin_event = log.record("fault", None, "fault.begin", {
+            "id": fault_id, "fault": fault.name, "targets": list(fault.targets), "params": parameters,
+            "cost": fault.costs(self._cluster.topology).as_dict(), **({"drawn": True} if generated else {}),
+            **ending_fields(fault, self._cluster.topology)})
+        active = ActiveFault(fault_id, fault, entry, begin_event.t_ns)
         self.active.append(active)
         try:
             fault.inject(self._cluster)
-            log.record("fault", None, "fault.injected", {"id": number})
-            active.evidence = fault.confirm(self._cluster, begun.t_ns)
+            log.record("fault", None, "fault.injected", {"id": fault_id})
+            active.evidence = fault.confirm(self._cluster, begin_event.t_ns)
         except FencelineError as error:
-            log.record("fault", None, "fault.unconfirmed", {"id": number, "reason": error.message,
+            log.record("fault", None, "fault.unconfirmed", {"id": fault_id, "reason": error.message,
                                                             **({"undone": True} if isinstance(error, CommandIgnored)
                                                                else {})})
-            raise FaultError(f"the fault {fault.name} on {', '.join(fault.targets) or 'the cluster'} "
-                             f"took no effect: {error.message}") from error
-        log.record("fault", None, "fault.confirmed", {"id": number, "evidence": active.evidence})
+            raise FaultError(f"the fault {fault.name} on {', '.join(fault.targets) or 'the cluster'} had no effect: {error.message}") from error
+        log.record("fault", None, "fault.confirmed", {"id": fault_id, "evidence": active.evidence})
         return active
 
-    def refusal(self, fault: Fault) -> str | None:
-        """Why ``fault`` is not for this cluster, or not now, in words; None where nothing speaks against it."""
-        from fenceline.faults.fitting import misfit
-        return misfit(fault, self._cluster.topology) or self._claims().conflict(fault)
+    def refusal_reason(self, fault: Fault) -> str | None:
+        """Return why a fault cannot be injected into this cluster now, or None if it can."""
+        from fenceline.faults.compatibility import incompatibility
+        return incompatibility(fault, self._cluster.topology) or self._claims().conflict(fault)
 
-    def _claims(self) -> Claims:
-        return Claims(self._cluster.topology, self.active, self._cluster.log.events,
+    def _claims(self) -> ClaimTracker:
+        return ClaimTracker(self._cluster.topology, self.active, self._cluster.log.events,
                       self._cluster.clock)
 
-    def keeps(self, fault: Fault, claim: Claim) -> bool:
-        """Whether another fault than ``fault``, which is just being healed, holds ``claim`` of it."""
-        one = next((active for active in self.active if active.fault is fault), None)
-        return one is not None and bool(self._claims().holders(one, claim))
+    def is_claimed_by_other(self, fault: Fault, claim: Claim) -> bool:
+        """Return whether another active fault also holds a claim of ``fault``, which is being healed."""
+        healing = next((active for active in self.active if active.fault is fault), None)
+        return healing is not None and bool(self._claims().other_holders(healing, claim))
 
     def heal(self, active: ActiveFault) -> None:
-        """Heals one fault; healing twice does nothing.
+        """Heal one fault. Do nothing if it is already healed.
 
         Raises:
-            FencelineError: it can't be healed; said in the log. The machines are then unfit for reuse.
+            FencelineError: If healing fails. The failure is logged, and the machines must not be reused.
         """
         if active.healed:
             return
         log = self._cluster.log
         try:
-            others = self._claims().left_to(active)
+            others = self._claims().remaining_holders(active)
             if others:
                 evidence = {"left_to": [f"{other.id} ({other.fault.name})" for other in others]}
             else:
-                evidence = self._undo(active.fault)
+                evidence = self._heal_and_confirm(active.fault)
         except FencelineError as error:
             log.record("fault", None, "fault.unhealed", {"id": active.id, "reason": error.message})
             raise
@@ -266,50 +299,65 @@ class FaultControl:
         self._cluster.journal.done(active.entry)
         log.record("fault", None, "fault.healed", {"id": active.id, "evidence": evidence})
 
-    def _undo(self, fault: Fault) -> dict[str, Any]:
-        """Heals ``fault`` and returns what shows it; begins anew where a machine lost its power in the middle of that:
-        a cluster may still be fencing for what was done to it."""
-        log, tries = self._cluster.log, _HEALED_ANEW
+    def _heal_and_confirm(self, fault: Fault) -> dict[str, Any]:
+        """Heal a fault and return the evidence.
+
+        Retry if a machine loses power meanwhile, because the cluster may still be fencing in response to the fault.
+        """
+        log, retries = self._cluster.log, _MAX_HEAL_RETRIES
         while True:
-            begun = log.clock.now_ns()
+            start_ns = log.clock.now_ns()
             try:
                 fault.heal(self._cluster)
                 return fault.confirm_healed(self._cluster)
             except FencelineError:
-                tries -= 1
-                if tries < 0 or not any(is_event("power.off")(event) for event in log.events() if event.t_ns >= begun):
+                retries -= 1
+                if retries < 0 or not any(is_event("power.off")(event) for event in log.events() if event.t_ns >= start_ns):
                     raise
 
     def heal_all(self) -> list[str]:
-        """Heals whatever is in force, newest first; returns what could not be healed, in words. What could not is
-        tried again when an older one has gone, which may have been in its way (a node too slow to join)."""
-        problems, again = [], False
+        """Heal all active faults, newest first, and return one message for each that could not be healed.
+
+        A fault that fails to heal is retried after an older one has been healed, because the older one may have been
+        the obstacle (for example, a node that is too slow to join).
+        """
+        problems, should_retry = [], False
         for active in list(reversed(self.active)):
             try:
                 self.heal(active)
-                again = bool(problems)
+                should_retry = bool(problems)
             except FencelineError as error:
                 problems.append(f"{active.fault.name}: {error.message}")
-        return self.heal_all() if again else problems
+        return self.heal_all() if should_retry else problems
 
     @property
-    def in_the_way(self) -> list[ActiveFault]:
-        """The active faults with which no cluster is whole: that take something away, and are not over by themselves. A
-        device that is slow, or a service that was moved, leaves it as whole as it was."""
+    def blocking_recovery(self) -> list[ActiveFault]:
+        """The active faults that keep the cluster from recovering.
+
+        These have a lasting impact and have not ended by themselves. A slow fence device or a moved service does not
+        count.
+        """
         claims, topology = self._claims(), self._cluster.topology
         return [active for active in self.active
-                if not active.fault.costs(topology).is_passing and not claims.gave_up(active)]
+                if not active.fault.costs(topology).is_passing and not claims.has_released(active)]
 
-    def in_force(self, name: str) -> list[ActiveFault]:
-        """The active faults called ``name``."""
+    def active_by_name(self, name: str) -> list[ActiveFault]:
+        """Return the active faults with the given name."""
         return [active for active in self.active if active.fault.name == name]
 
 
-def observed(cluster: Site, predicate: Callable, within: float, what: str, since_ns: int) -> float:
-    """Waits for an event that confirms a fault; returns the seconds waited.
+def wait_for_event(cluster: ClusterHandle, predicate: Callable, within: float, what: str, since_ns: int) -> float:
+    """Wait for an event that confirms a fault, and return the seconds waited.
+
+    Args:
+        cluster: The cluster whose event log is watched.
+        predicate: Selects the event.
+        within: Timeout in seconds.
+        what: Description of the event, for the error message.
+        since_ns: Earlier events are ignored.
 
     Raises:
-        FaultError: it did not come within ``within`` seconds.
+        FaultError: If no such event arrives in time.
     """
     try:
         return cluster.log.wait_for(predicate, within, what, since_ns)[1]

@@ -1,4 +1,4 @@
-"""What the faults share that are rules of the fabric's switch, under one name: healed by taking them away."""
+"""Base class of faults that add a table of rules to the fabric's switch, and are healed by removing it."""
 
 from __future__ import annotations
 
@@ -9,31 +9,34 @@ from typing import TYPE_CHECKING, Any
 from fenceline.faults.claims import Claim
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 
-def table_of(fault: Any, what: str) -> str:
-    """The name of a table of ``fault`` alone, made from its class and all its parameters."""
-    return f"fl_{what}_{zlib.crc32(repr((fault.name, sorted(asdict(fault).items()))).encode()):08x}"
+def table_of(fault: Any, prefix: str) -> str:
+    """Return a table name that is unique to a fault's name and parameters."""
+    return f"fl_{prefix}_{zlib.crc32(repr((fault.name, sorted(asdict(fault).items()))).encode()):08x}"
 
 
 class BridgeRule:
-    """A fault whose rules are in the table ``_table`` of the fabric (on the host's bridges: of nftables' bridge family,
-    in the run's own namespace). Tables live side by side: only the same fault twice would share one, and is refused."""
+    """Mixin for faults whose rules are in the fabric table ``_table``.
+
+    On host bridges this is an nftables table of the bridge family, in the run's network namespace. Tables are
+    independent of each other. Only identical faults would share one, and the second of those is refused.
+    """
 
     @property
     def _table(self) -> str:
-        """The table's name, made from the fault's own value: two of them never share one, and a heal finds it again."""
+        """The table's name. It is derived from the fault's parameters, so that ``heal`` can find it again."""
         raise NotImplementedError
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the rules {self._table}")})
 
-    def heal(self, cluster: Site) -> None:
-        """Takes the rules away. May be repeated."""
-        if self._is_there(cluster):
+    def heal(self, cluster: ClusterHandle) -> None:
+        """Remove the rules, if they exist."""
+        if self._has_rules(cluster):
             cluster.fabric.remove_rules(self._table)
 
-    def _is_there(self, cluster: Site) -> bool:
+    def _has_rules(self, cluster: ClusterHandle) -> bool:
         return cluster.fabric.has_rules(self._table)

@@ -1,10 +1,10 @@
-"""What a fault holds for itself while it is in force, so that healing one of two never undoes the other.
+"""Claims: the resources that an active fault holds, so that healing one fault never undoes another.
 
-A fault class says it as ``claims(topology)``. Two faults of which both claim the same thing are not in force together:
-the second one is refused, before anything is done. Where both say that the thing may be ``shared`` (a cable stays out
-for as long as anybody wants it out), each may come and go, and what is healed first leaves the thing to the other.
-A fault that has done all that it does once it was injected (a process killed) claims nothing, and one that ends by
-itself gives its claims up then.
+A fault class declares them with ``claims(topology)``. A fault is refused before it is injected if an active fault
+claims the same resource. If both claims are ``shared``, the faults may overlap and the last one to be healed restores
+the resource: a cable stays unplugged while any fault needs that.
+
+A one-shot fault, such as a killed process, claims nothing. A time-limited fault releases its claims when it ends.
 """
 
 from __future__ import annotations
@@ -19,106 +19,114 @@ if TYPE_CHECKING:
     from fenceline.core.clock import Clock
     from fenceline.model.topology import Topology
 
-_TO_END = 1.0  # s that a fault which ends by itself may take to begin, and to end
+_END_MARGIN_S = 1.0  # time that a time-limited fault may need to start and to end
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """``thing`` in words ("the cable of rs-01 in heartbeat"). It is given up when ``machine`` starts anew, where that
-    takes away what the fault did: what was stopped, filled or set in a guest's memory, and its power."""
+    """A resource that a fault holds.
 
-    thing: str
+    Attributes:
+        resource: Identifies the resource and appears in messages: "the cable of rs-01 in heartbeat".
+        machine: The machine whose restart undoes the fault and releases the claim, if any. This applies to its power
+            and to anything that exists only in the guest's memory.
+        shared: Whether other faults with a shared claim may hold the resource too.
+    """
+
+    resource: str
     machine: str | None = None
     shared: bool = False
 
 
 def claims_of(fault: Any, topology: Topology) -> frozenset[Claim]:
-    """What ``fault`` claims; of a class that does not say so, that it is not injected twice with the same
-    parameters."""
+    """Return the claims of a fault. By default a fault conflicts only with an identical one."""
     if hasattr(fault, "claims"):
         return frozenset(fault.claims(topology))
     return frozenset({Claim(f"{fault.name} {asdict(fault)}")})
 
 
-def gone_with(fault: Any, topology: Topology) -> tuple[str, ...]:
-    """The machines with whose next start all is gone that ``fault`` did; none, where some of it outlives that."""
+def ended_by_restart_of(fault: Any, topology: Topology) -> tuple[str, ...]:
+    """Return the machines whose restart undoes a fault completely; empty if any of its effects survives a restart."""
     claims = claims_of(fault, topology)
     machines = {claim.machine for claim in claims}
     return () if None in machines else tuple(sorted(machines))
 
 
-def cable(node: str, network: str, shared: bool = True) -> Claim:
-    """The cable of ``node`` in ``network``."""
+def cable_claim(node: str, network: str, shared: bool = True) -> Claim:
+    """Return the claim on a node's cable in a network."""
     return Claim(f"the cable of {node} in {network}", shared=shared)
 
 
-def power(node: str) -> Claim:
-    """The power of ``node``: whether its CPUs run."""
+def power_claim(node: str) -> Claim:
+    """Return the claim on a node's power state, which includes being paused."""
     return Claim(f"the power of {node}", node)
 
 
-def inside(what: str, node: str) -> Claim:
-    """``what`` inside of ``node``, gone when that machine starts anew."""
-    return Claim(f"{what} of {node}", node)
+def guest_claim(resource: str, node: str) -> Claim:
+    """Return a claim on something inside a guest, which a restart of the machine releases."""
+    return Claim(f"{resource} of {node}", node)
 
 
-class Once:
-    """What every fault has that has done all that it does once it was injected: it may come again at any time, and
-    healing one of them takes nothing from another."""
+class OneShot:
+    """Mixin for faults that are over as soon as they are injected. They claim nothing, so they can be repeated at any
+    time.
+    """
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset()
 
 
-class InForce(Protocol):
-    """A fault in force: see ``fenceline.faults.ActiveFault``."""
+class InjectedFault(Protocol):
+    """The part of ``fenceline.faults.ActiveFault`` that claim tracking uses."""
 
     id: int
     fault: Any
     begun_ns: int
 
 
-class Claims:
-    """Who holds what, among faults in force. ``events`` are the log's, by which one sees what was given up."""
+class ClaimTracker:
+    """Tracks which active fault holds which claim. The event log shows the restarts that released claims."""
 
-    def __init__(self, topology: Topology, active: Iterable[InForce],
+    def __init__(self, topology: Topology, active: Iterable[InjectedFault],
                  events: Callable[[], Iterable[Event]], clock: Clock) -> None:
         self._topology, self._active, self._events, self._clock = topology, list(active), events, clock
 
-    def _held(self, one: InForce) -> frozenset[Claim]:
-        lasts = getattr(one.fault, "lasts", None)
-        if lasts is not None and self._clock.now_ns() > one.begun_ns + (lasts + _TO_END) * 1e9:
+    def _held_by(self, active: InjectedFault) -> frozenset[Claim]:
+        duration_s = getattr(active.fault, "lasts", None)
+        if duration_s is not None and self._clock.now_ns() > active.begun_ns + (duration_s + _END_MARGIN_S) * 1e9:
             return frozenset()
-        claims = claims_of(one.fault, self._topology)
-        bound = {claim for claim in claims if claim.machine is not None}
-        if not bound:
+        claims = claims_of(active.fault, self._topology)
+        machine_claims = {claim for claim in claims if claim.machine is not None}
+        if not machine_claims:
             return claims
-        started = {event.node for event in self._events()
-                   if event.kind == "power.on" and event.t_ns > one.begun_ns and not event.data.get("baseline")}
-        return claims - {claim for claim in bound if claim.machine in started}
+        restarted = {event.node for event in self._events()
+                   if event.kind == "power.on" and event.t_ns > active.begun_ns and not event.data.get("baseline")}
+        return claims - {claim for claim in machine_claims if claim.machine in restarted}
 
-    def gave_up(self, one: InForce) -> bool:
-        """Whether ``one`` held something, and holds it no more, though nobody has healed it."""
-        return bool(claims_of(one.fault, self._topology)) and not self._held(one)
+    def has_released(self, active: InjectedFault) -> bool:
+        """Return whether a fault had claims and has released them all without being healed."""
+        return bool(claims_of(active.fault, self._topology)) and not self._held_by(active)
 
     def conflict(self, fault: Any) -> str | None:
-        """Why ``fault`` can't be injected beside those in force, in words; None if it can."""
-        for one in self._active:
-            for theirs in sorted(self._held(one), key=str):
-                for mine in sorted(claims_of(fault, self._topology), key=str):
-                    if mine.thing == theirs.thing and not (mine.shared and theirs.shared):
-                        return f"fault {one.id} ({one.fault.name}) has {mine.thing} already: heal that one first"
+        """Return why a fault conflicts with the active ones, or None if it does not."""
+        for active in self._active:
+            for held in sorted(self._held_by(active), key=str):
+                for wanted in sorted(claims_of(fault, self._topology), key=str):
+                    if wanted.resource == held.resource and not (wanted.shared and held.shared):
+                        return f"fault {active.id} ({active.fault.name}) already holds {wanted.resource}: heal it first"
         return None
 
-    def holders(self, one: InForce, claim: Claim) -> list[InForce]:
-        """The others that hold ``claim`` of ``one`` now."""
-        return [other for other in self._active if other is not one
-                and claim.thing in {theirs.thing for theirs in self._held(other)}]
+    def other_holders(self, active: InjectedFault, claim: Claim) -> list[InjectedFault]:
+        """Return the active faults other than ``active`` that currently hold a claim's resource."""
+        return [other for other in self._active if other is not active
+                and claim.resource in {held.resource for held in self._held_by(other)}]
 
-    def left_to(self, one: InForce) -> list[InForce]:
-        """The others that hold everything that ``one`` claims, so that healing it has nothing to undo; none, if it has
-        anything to itself."""
-        claims = sorted(claims_of(one.fault, self._topology), key=str)
-        found = [self.holders(one, claim) for claim in claims]
-        return list({id(other): other for others in found for other in others}.values()) if claims and all(
-            found) else []
+    def remaining_holders(self, active: InjectedFault) -> list[InjectedFault]:
+        """Return the other faults that hold the claims of ``active``, provided that they hold all of them.
+
+        Healing ``active`` then has nothing to undo. The result is empty if ``active`` is the only holder of any claim.
+        """
+        claims = sorted(claims_of(active.fault, self._topology), key=str)
+        holders_by_claim = [self.other_holders(active, claim) for claim in claims]
+        return list({id(other): other for others in holders_by_claim for other in others}.values()) if claims and all(
+            holders_by_claim) else []

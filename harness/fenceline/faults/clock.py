@@ -11,11 +11,11 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.node import InGuest, wait_running
 from fenceline.faults.parameters import Number, Seconds
-from fenceline.faults.says import Says, Stage
+from fenceline.faults.step_text import StepText, StepContext
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -50,7 +50,7 @@ sys.exit(0 if libc.adjtimex(buffer) >= 0 else ctypes.get_errno())
 """
 
 
-def clock_offset(cluster: Site, node: str) -> tuple[float, float]:
+def clock_offset(cluster: ClusterHandle, node: str) -> tuple[float, float]:
     """By how much the clock of ``node`` is ahead of its world's, and the error of that, in s; the best of three tries.
 
     Raises:
@@ -77,27 +77,27 @@ class _Clock(InGuest):
 
     holds: ClassVar[str] = "the clock"
 
-    def _is_off_by(self, cluster: Site, seconds: float) -> tuple[bool, dict[str, float]]:
+    def _is_off_by(self, cluster: ClusterHandle, seconds: float) -> tuple[bool, dict[str, float]]:
         """Whether the clock is ahead of its world's by ``seconds``, give or take 1 s and the measurement's error."""
         offset, error = clock_offset(cluster, self.node)
         return abs(offset - seconds) <= 1.0 + error, {"offset_s": round(offset, 3), "plus_minus_s": round(error, 3)}
 
-    def _shift(self, cluster: Site, seconds: float) -> str:
+    def _shift(self, cluster: ClusterHandle, seconds: float) -> str:
         """The command after which the clock is ahead of its world's by ``seconds``."""
         offset, _error = clock_offset(cluster, self.node)
         return f"python3 -S -c {shlex.quote(_SHIFT)} {seconds - offset:.3f}"
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return self._shift(cluster, 0.0)
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         is_right, seen = self._is_off_by(cluster, 0.0)
         if not is_right:
             raise FaultError(f"the clock of {self.node} is {seen['offset_s']:.1f} s off")
         return seen
 
 
-def _forward_or_back(stage: Stage, words: Mapping[str, Any]) -> float:
+def _forward_or_back(stage: StepContext, words: Mapping[str, Any]) -> float:
     return words["seconds"] if words["way"] == "forward" else -words["seconds"]
 
 
@@ -108,14 +108,14 @@ class ClockStep(_Clock):
 
     seconds: Annotated[float, Seconds(2, 86400, signed=True), "by which it jumps"] = 60.0
     name: ClassVar[str] = "clock-step"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the clock of <node> jumps <way:forward|back> by <seconds>", seconds=_forward_or_back),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the clock of <node> jumps <way:forward|back> by <seconds>", seconds=_forward_or_back),
     )
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._run(cluster, self._shift(cluster, self.seconds))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         is_off, seen = self._is_off_by(cluster, self.seconds)
         if not is_off:
             raise FaultError(f"not confirmed: the clock of {self.node} is {seen['offset_s']:.2f} s ahead, not "
@@ -123,7 +123,7 @@ class ClockStep(_Clock):
         return seen
 
 
-def _fast_or_slow(stage: Stage, words: Mapping[str, Any]) -> float:
+def _fast_or_slow(stage: StepContext, words: Mapping[str, Any]) -> float:
     return words["percent"] if words["way"] == "fast" else -words["percent"]
 
 
@@ -134,24 +134,24 @@ class ClockDrift(_Clock):
 
     percent: Annotated[float, Number(2, 10, "%", signed=True), "by which it is too fast"] = 5.0
     name: ClassVar[str] = "clock-drift"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the clock of <node> runs <percent> % too <way:fast|slow>", percent=_fast_or_slow),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the clock of <node> runs <percent> % too <way:fast|slow>", percent=_fast_or_slow),
     )
 
-    def _set_tick(self, cluster: Site, tick: int) -> None:
+    def _set_tick(self, cluster: ClusterHandle, tick: int) -> None:
         cluster.session(self.node).run(["python3", "-S", "-", str(tick)], within=20, text=_SET_TICK)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._set_tick(cluster, round(10000 * (1 + self.percent / 100)))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         drift, error = self._measured(cluster)
         if abs(drift - self.percent) > 1.0 + error:
             raise FaultError(f"not confirmed: the clock of {self.node} runs {drift:.2f} % too fast, give or take "
                              f"{error:.2f}, not {self.percent:g} %")
         return {"percent": round(drift, 2), "plus_minus": round(error, 2)}
 
-    def _measured(self, cluster: Site) -> tuple[float, float]:
+    def _measured(self, cluster: ClusterHandle) -> tuple[float, float]:
         """The drift and its error, in %.
 
         Raises:
@@ -170,12 +170,12 @@ class ClockDrift(_Clock):
                 raise FaultError(f"whether the clock of {self.node} drifts can't be told after {gone:.0f} s: "
                                  f"{drift:.2f} %, give or take {known:.2f}")
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if wait_running(cluster, self.node):
             self._set_tick(cluster, 10000)
         super().heal(cluster)
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         drift, error = self._measured(cluster)
         if abs(drift) > 1.0 + error:
             raise FaultError(f"the clock of {self.node} still runs {drift:.2f} % too fast")
@@ -190,15 +190,15 @@ class ClockStrobe(_Clock):
     seconds: Annotated[float, Seconds(3, 3600), "by which it jumps"] = 60.0
     period: Annotated[float, Seconds(0.1, 30), "between two jumps"] = 0.5
     name: ClassVar[str] = "clock-strobe"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the clock of <node> jumps ahead by <seconds> and back, every <period>"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the clock of <node> jumps ahead by <seconds> and back, every <period>"),
     )
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._run(cluster, f"[ ! -e {_STROBE_PID} ] || exit 3; setsid python3 -S -c {shlex.quote(_STROBE)} "
                   f"{self.seconds:g} {self.period:g} </dev/null >/dev/null 2>&1 & echo $! > {_STROBE_PID}")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         seen = {"ahead": 0, "right": 0}
 
         def both() -> bool:
@@ -208,12 +208,12 @@ class ClockStrobe(_Clock):
         cluster.poll(both, 20 + 4 * self.period, f"the clock of {self.node} to go there and back", FaultError)
         return seen
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if wait_running(cluster, self.node):
             self._run(cluster, f"[ ! -e {_STROBE_PID} ] || {{ kill -KILL $(cat {_STROBE_PID}) 2>/dev/null; "
                       f"rm -f {_STROBE_PID}; }}")
         super().heal(cluster)
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         cluster.clock.sleep(min(self.period, 2.0))  # one that goes on would have jumped
         return super()._gone(cluster)

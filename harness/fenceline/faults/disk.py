@@ -10,14 +10,14 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Choice, Count, Lun, Seconds
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.storage.iscsi.mapped import DMSETUP, device, find_disk, mapping
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.guest.ssh import Result
     from fenceline.model.topology import Topology
 
@@ -30,7 +30,7 @@ _WRITTEN = 30.0  # s within which something is written to a LUN that is in use
 _ERRORS = {"all": "", "reads": " 1 error_reads", "writes": " 1 error_writes"}
 
 
-def lun_number(cluster: Site, lun: str) -> int:
+def lun_number(cluster: ClusterHandle, lun: str) -> int:
     """Which of the LUNs of storage.iscsi ``lun`` is, from 0.
 
     Raises:
@@ -47,7 +47,7 @@ def lun_number(cluster: Site, lun: str) -> int:
 class _Disk(OnCluster):
     """Another table under the device that the target exports. Unless it says otherwise, the disk is lost by it."""
 
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the disk behind the LUN <lun> works again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the disk behind the LUN <lun> works again"),)
 
     lun: Lun
 
@@ -60,7 +60,7 @@ class _Disk(OnCluster):
         iscsi = topology.storage.iscsi
         return frozenset({Claim(f"the disk behind {self.lun}", iscsi.target if iscsi else None)})
 
-    def _run(self, cluster: Site, script: str, check: bool = True) -> Result:
+    def _run(self, cluster: ClusterHandle, script: str, check: bool = True) -> Result:
         """Runs ``script`` on the storage machine; in it $D is the disk, $M the device over it and $N its sectors."""
         number = lun_number(cluster, self.lun)
         return cluster.session(cluster.topology.storage.iscsi.target).run(
@@ -72,13 +72,13 @@ class _Disk(OnCluster):
         return (f'{DMSETUP} load {name} --table "{table}" && {DMSETUP} suspend {name}; '
                 f"{DMSETUP} resume {name}")
 
-    def _check_is_free(self, cluster: Site) -> None:
+    def _check_is_free(self, cluster: ClusterHandle) -> None:
         told = self._run(cluster, f"{DMSETUP} table {mapping(self.lun)}; cat /sys/block/${{D##*/}}/dev").out
         table, own = told.splitlines()
         if table.split()[2:4] != ["linear", own]:
             raise FaultError(f"the disk behind {self.lun} has a fault already ({table}): heal that first")
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         host = cluster.topology.storage.iscsi.target
         if cluster.machine(host).power() is not Power.ON:
             return  # it boots with a disk that is all right
@@ -88,21 +88,21 @@ class _Disk(OnCluster):
     def _undo(self) -> str:
         return self._reload("0 $N linear $D 0")
 
-    def _read(self, cluster: Site) -> tuple[bool, float]:
+    def _read(self, cluster: ClusterHandle) -> tuple[bool, float]:
         """Whether a block can be read past every cache, and how long that took (s)."""
         done = self._run(cluster, "B=$(date +%s%N); dd if=$M of=/dev/null bs=4096 count=1 iflag=direct status=none "
                          "2>/dev/null; echo $? $(($(date +%s%N) - B))")
         status, took = done.out.split()
         return status == "0", int(took) / 1e9
 
-    def _rewrite(self, cluster: Site) -> bool:
+    def _rewrite(self, cluster: ClusterHandle) -> bool:
         """Whether the first sector can be written, with what the disk below holds there: no file system uses it."""
         done = self._run(cluster, "dd if=$D bs=512 count=1 iflag=direct status=none | "
                          "dd of=$M bs=512 count=1 oflag=direct conv=notrunc iflag=fullblock status=none 2>/dev/null; "
                          "echo $?")
         return done.out.strip() == "0"
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         cluster.session(cluster.topology.storage.iscsi.target).wait(cluster.boot_deadline)
         readable, took = self._read(cluster)
         writable = self._rewrite(cluster)
@@ -122,17 +122,17 @@ class DiskErrors(_Disk):
     name: ClassVar[str] = "disk-errors"
     samples: ClassVar[tuple[str, ...]] = ("lun={lun}", "lun={pills}")
     needs: ClassVar[tuple[str, ...]] = ("guest module dm-flakey",)
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the disk behind the LUN <lun> fails"),
-        Says("all <what:reads|writes> of the disk behind the LUN <lun> fail"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the disk behind the LUN <lun> fails"),
+        StepText("all <what:reads|writes> of the disk behind the LUN <lun> fail"),
     )
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._check_is_free(cluster)
         # flakey: 0 s of every second it is up; without a feature everything fails
         self._run(cluster, "modprobe dm-flakey && " + self._reload(f"0 $N flakey $D 0 0 1{_ERRORS[self.what]}"))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         seen = {"reads": self._read(cluster)[0], "writes": self._rewrite(cluster)}
         wanted = {"reads": self.what == "writes", "writes": self.what == "reads"}
         if seen != wanted:
@@ -151,20 +151,20 @@ class BadSectors(_Disk):
     count: Annotated[int, Count(1), ", how many"] = 8
     name: ClassVar[str] = "bad-sectors"
     needs: ClassVar[tuple[str, ...]] = ("virtual time",)
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("<count:count> sectors of the disk behind the LUN <lun> are bad, from sector <first:count> on"),)
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("<count:count> sectors of the disk behind the LUN <lun> are bad, from sector <first:count> on"),)
 
-    def _spoil(self, cluster: Site, sectors: range) -> None:
+    def _spoil(self, cluster: ClusterHandle, sectors: range) -> None:
         cluster.machine(cluster.topology.storage.iscsi.target).fail_sectors(lun_number(cluster, self.lun), sectors)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._spoil(cluster, range(self.first, self.first + self.count))
 
-    def _is_readable(self, cluster: Site, sector: int) -> bool:
+    def _is_readable(self, cluster: ClusterHandle, sector: int) -> bool:
         return self._run(cluster, f"dd if=$D of=/dev/null bs=512 count=1 skip={sector} iflag=direct status=none",
                          check=False).ok
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         seen = {sector: self._is_readable(cluster, sector)
                 for sector in (self.first - 1, self.first, self.first + self.count - 1)}
         if list(seen.values()) != [True, False, False]:
@@ -172,10 +172,10 @@ class BadSectors(_Disk):
                 f"sector {sector} can {'' if good else 'not '}be read" for sector, good in seen.items()))
         return {"sectors": f"{self.first} to {self.first + self.count - 1}: I/O error"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         self._spoil(cluster, range(0))
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not self._is_readable(cluster, self.first):
             raise FaultError(f"sector {self.first} of the disk behind {self.lun} still can't be read")
         return super().confirm_healed(cluster)
@@ -190,16 +190,16 @@ class DiskDelay(_Disk):
     name: ClassVar[str] = "disk-delay"
     samples: ClassVar[tuple[str, ...]] = ("lun={lun} delay=50ms", "lun={lun} delay=2s")
     needs: ClassVar[tuple[str, ...]] = ("guest module dm-delay",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the disk behind the LUN <lun> is <delay:ms> late"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the disk behind the LUN <lun> is <delay:ms> late"),)
 
     def costs(self, topology: Topology) -> Impact:
         return damage.disk_late(topology, damage.services_on(topology, self.lun), self.delay)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._check_is_free(cluster)
         self._run(cluster, "modprobe dm-delay && " + self._reload(f"0 $N delay $D 0 {self.delay * 1000:.0f}"))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         readable, took = self._read(cluster)
         if not readable or took < self.delay:
             raise FaultError(f"not confirmed: a block of the disk behind {self.lun} was read in {took:.3f} s"
@@ -220,8 +220,8 @@ class WriteCacheLies(_Disk):
     # never drawn: what was acknowledged is lost with the power of the storage: nobody above the disk can help it
     drawn: ClassVar[tuple[str, ...]] = ()
     needs: ClassVar[tuple[str, ...]] = ("guest module dm-snapshot", "guest module brd")
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the disk behind the LUN <lun> begins to answer from a write cache that lies",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the disk behind the LUN <lun> begins to answer from a write cache that lies",
              given="the disk behind the LUN <lun> has a write cache that lies"),
     )
 
@@ -238,7 +238,7 @@ class WriteCacheLies(_Disk):
         iscsi = topology.storage.iscsi
         return super().claims(topology) | {Claim("the memory disks of the target", iscsi.target if iscsi else None)}
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._check_is_free(cluster)
         number = lun_number(cluster, self.lun)
         largest = max(lun.size for lun in cluster.topology.storage.iscsi.luns) // 1024
@@ -254,7 +254,7 @@ class WriteCacheLies(_Disk):
                   f'{DMSETUP} create {self._cache} --table "0 $N snapshot $D /dev/ram{number} P 8" && '
                   + self._reload(f"0 $N linear /dev/mapper/{self._cache} 0"))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         before = self._written(cluster)
         now = dict(before)
 
@@ -266,7 +266,7 @@ class WriteCacheLies(_Disk):
             raise FaultError(f"not confirmed: {now['disk'] - before['disk']} writes reached the disk behind {self.lun}")
         return {"writes_taken": now["device"] - before["device"], "writes_on_disk": 0}
 
-    def _written(self, cluster: Site) -> dict[str, int]:
+    def _written(self, cluster: ClusterHandle) -> dict[str, int]:
         """How many writes ended at the device and at the disk below it, as their drivers count them."""
         counters = ("for d in $M $D; do awk '{print $5}' "
                     "/sys/dev/block/$(printf %d:%d 0x$(stat -c %t $d) 0x$(stat -c %T $d))/stat; done")
@@ -282,7 +282,7 @@ class WriteCacheLies(_Disk):
                 f"{DMSETUP} resume {mapping(self.lun)}; [ $S = 0 ] && "
                 f"{DMSETUP} remove {self._cache} && modprobe -r brd")
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         evidence = super().confirm_healed(cluster)
         before = self._written(cluster)["disk"]
         if not self._rewrite(cluster) or self._written(cluster)["disk"] <= before:

@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import OnCluster, OnNode, fault, observed
+from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_event
 from fenceline.faults.bridge_rule import BridgeRule
-from fenceline.faults.claims import Claim, Once, inside
+from fenceline.faults.claims import Claim, OneShot, guest_claim
 from fenceline.faults.node import wait_running
 from fenceline.faults.parameters import DrbdResource
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.judge.replicas import SPLIT_BRAIN
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage
@@ -25,7 +25,7 @@ from fenceline.storage.drbd.kind import DrbdKind
 from fenceline.storage.drbd.model import Drbd
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -40,7 +40,7 @@ _ALL_IO = 0b111111
 _FAULTS = "/sys/module/drbd/parameters"
 
 
-def settings(cluster: Site, resource: str) -> Drbd:
+def settings(cluster: ClusterHandle, resource: str) -> Drbd:
     """The DRBD resource ``resource``.
 
     Raises:
@@ -53,13 +53,13 @@ def settings(cluster: Site, resource: str) -> Drbd:
     return drbd.resource(cluster.topology, resource)
 
 
-def holders(cluster: Site, resource: str) -> list[str]:
+def holders(cluster: ClusterHandle, resource: str) -> list[str]:
     """The nodes that run and have the resource configured."""
     return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)
             and cluster.agents.drbd_of(node, resource).get("role", "Unconfigured") != "Unconfigured"]
 
 
-def is_in_sync(cluster: Site, resource: str) -> bool:
+def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
     """Whether both nodes say that they are connected, and both disks the same and up to date."""
     states = [cluster.agents.drbd_of(node, resource) for node in cluster.topology.cluster_nodes
               if cluster.is_running(node)]
@@ -68,7 +68,7 @@ def is_in_sync(cluster: Site, resource: str) -> bool:
         and state.get("kib") == 0 for state in states)
 
 
-def repair_split_brain(cluster: Site, resource: str, victim: str) -> None:
+def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:
     """The procedure of drbd.conf's own documentation, by hand: the victim's changes since the split are thrown away.
 
     Raises:
@@ -93,11 +93,11 @@ class DrbdLinkCut(BridgeRule, OnCluster):
 
     resource: DrbdResource
     name: ClassVar[str] = "drbd-link-cut"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the replication link of <resource> is cut",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the replication link of <resource> is cut",
              given="the replication link of <resource> is cut"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the replication link of <resource> is mended"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the replication link of <resource> is mended"),)
 
     @property
     def _table(self) -> str:
@@ -106,14 +106,14 @@ class DrbdLinkCut(BridgeRule, OnCluster):
     def costs(self, topology: Topology) -> Impact:
         return DrbdKind().replication_lost(topology, self.resource)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         settings(cluster, self.resource)
         topology, fabric = cluster.topology, cluster.fabric
         network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
         cards = [(node, network) for node in topology.cluster_nodes]
         fabric.drop(self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)])
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         one = settings(cluster, self.resource)
         nodes = holders(cluster, self.resource)
 
@@ -124,8 +124,8 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         return {"connections": {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes},
                 "waited_s": round(waited, 3)}
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
-        if self._is_there(cluster):
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
             raise FaultError(f"the rule that cuts the link of {self.resource} is still there")
         one = settings(cluster, self.resource)
 
@@ -150,20 +150,20 @@ def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
 class _OneReplica(OnNode):
     resource: DrbdResource
 
-    def _run(self, cluster: Site, line: str) -> None:
+    def _run(self, cluster: ClusterHandle, line: str) -> None:
         cluster.session(self.node).run(line, within=30)
 
-    def _wait_disk(self, cluster: Site, states: tuple[str, ...], since_ns: int) -> float:
-        return observed(cluster, lambda event: (
+    def _wait_disk(self, cluster: ClusterHandle, states: tuple[str, ...], since_ns: int) -> float:
+        return wait_for_event(cluster, lambda event: (
             event.kind == "drbd.disk" and event.node == self.node and event.data["resource"] == self.resource
             and event.data["disk"] in states), 20, f"{self.node}'s disk of {self.resource} to be "
             f"{' or '.join(states)}", since_ns)
 
-    def heals_within(self, cluster: Site) -> float:
+    def heals_within(self, cluster: ClusterHandle) -> float:
         one = settings(cluster, self.resource)
         return _SYNCED + one.copying_s(one.size)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), self.heals_within(cluster),
                               f"both replicas of {self.resource} to be the same", FaultError)
         return {"disks": "UpToDate", "waited_s": round(waited, 3)}
@@ -182,7 +182,7 @@ class DrbdSplitBrain(_OneReplica):
     # never drawn: it makes two histories by force, and its healing throws one of them away, acknowledged records too
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
-    says: ClassVar[tuple[Says, ...]] = (Says("a split brain of <resource> is forced on <node>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("a split brain of <resource> is forced on <node>"),)
 
     def costs(self, topology: Topology) -> Impact:
         # the one that is primary goes on; its peer, which stays alone, has a disk that can be promoted
@@ -191,7 +191,7 @@ class DrbdSplitBrain(_OneReplica):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the histories of {self.resource}")})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         settings(cluster, self.resource)
         if cluster.agents.drbd_of(self.node, self.resource).get("role") != "Secondary":
             raise FaultError(f"{self.node} is not secondary of {self.resource}")
@@ -204,15 +204,15 @@ class DrbdSplitBrain(_OneReplica):
         finally:
             self._run(cluster, f"drbdadm secondary {self.resource}; drbdadm connect {self.resource}")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         one = settings(cluster, self.resource)
-        waited = observed(cluster, lambda event: (
+        waited = wait_for_event(cluster, lambda event: (
             event.kind == "drbd.helper" and event.data["resource"] == self.resource
             and event.data["helper"] in SPLIT_BRAIN), 2 * one.connect_int + _NOTICED,
             f"DRBD to tell of a split brain of {self.resource}", since_ns)
         return {"told": "split brain", "waited_s": round(waited, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if cluster.is_running(self.node) and not is_in_sync(cluster, self.resource):
             repair_split_brain(cluster, self.resource, self.node)
 
@@ -224,27 +224,27 @@ class DrbdDiskFailure(_OneReplica):
 
     name: ClassVar[str] = "drbd-disk-failure"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the disk of <resource> on <node> fails"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the disk of <resource> on <node> is replaced"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <resource> on <node> fails"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <resource> on <node> is replaced"),)
 
     def costs(self, topology: Topology) -> Impact:
         # a primary goes on by its peer's disk: what is lost is the node that could take over
         return _without_replica(topology, self.node, self.resource)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside("the disks of DRBD", self.node)})
+        return frozenset({guest_claim("the disks of DRBD", self.node)})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         settings(cluster, self.resource)
         minor = drbd.minor(cluster.topology, self.resource)
         self._run(cluster, f"cd {_FAULTS} && echo 100 > fault_rate && echo {1 << minor} > fault_devs && "
                            f"echo {_ALL_IO} > enable_faults")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         waited = self._wait_disk(cluster, ("Failed", "Diskless"), since_ns)
         return {"disk": cluster.agents.drbd_of(self.node, self.resource).get("disk"), "waited_s": round(waited, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if wait_running(cluster, self.node):
             self._run(cluster, f"echo 0 > {_FAULTS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
                                f"Diskless/*) drbdadm attach {self.resource};; esac")
@@ -256,27 +256,27 @@ class DrbdDiskFailure(_OneReplica):
 
 @fault
 @dataclass(frozen=True)
-class DrbdResync(Once, _OneReplica):
+class DrbdResync(OneShot, _OneReplica):
     """The replica of a DRBD ``resource`` on ``node`` is invalidated: all of it is copied anew, under whatever load."""
 
     name: ClassVar[str] = "drbd-resync"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the replica of <resource> on <node> is invalidated"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the replica of <resource> on <node> is invalidated"),)
 
     def costs(self, topology: Topology) -> Impact:
         # that it is half filled the disk says itself, for as long as it is (``fenceline.judge.behind``)
         return Impact()
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         settings(cluster, self.resource)
         if cluster.agents.drbd_of(self.node, self.resource).get("role") == "Primary":
             raise FaultError(f"{self.node} is primary of {self.resource}: the other one's replica can be invalidated")
         self._run(cluster, f"drbdadm invalidate {self.resource}")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         waited = self._wait_disk(cluster, ("Inconsistent",), since_ns)
         return {"disk": "Inconsistent", "kib": cluster.agents.drbd_of(self.node, self.resource).get("kib"),
                 "waited_s": round(waited, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         """DRBD heals it."""

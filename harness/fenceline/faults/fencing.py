@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, Timeout
-from fenceline.faults.base import OnNode, fault, observed
+from fenceline.faults.base import OnNode, fault, wait_for_event
 from fenceline.faults.claims import Claim
 from fenceline.faults.node import switch_on, wait_tick
 from fenceline.faults.parameters import Node, Seconds
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import IpmiAnswer, ask_bmc
 from fenceline.model import damage
@@ -18,7 +18,7 @@ from fenceline.model.cost import Impact
 from fenceline.model.fencing import IPMI
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -32,7 +32,7 @@ class _DeviceFault(OnNode):
     """A BMC that misbehaves until it is healed. One at a time: a device has one mode."""
 
     hits: ClassVar[str] = "fencing device"
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the fencing device of <node> works again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the fencing device of <node> works again"),)
     needs: ClassVar[tuple[str, ...]] = ("BMC", "program ipmitool")
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -43,7 +43,7 @@ class _DeviceFault(OnNode):
         """How the device behaves meanwhile."""
         raise NotImplementedError
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         now = cluster.bmcs.mode(self.node) if self.node in cluster.topology.service_nodes else None
         if now is None:
             raise FaultError(f"{self.node} has no fencing device; {', '.join(cluster.topology.service_nodes)} have")
@@ -51,12 +51,12 @@ class _DeviceFault(OnNode):
             raise FaultError(f"the fencing device of {self.node} has a fault already: {now.kind}; heal that first")
         cluster.bmcs.set_mode(self.node, self.mode)
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         # not another fault's mode: ours may have been refused because of it
         if cluster.bmcs.mode(self.node) == self.mode:
             cluster.bmcs.set_mode(self.node, BmcMode.NORMAL)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         answer, lit = _identify(cluster, self.node)
         if not answer.ok:
             raise FaultError(f"the BMC of {self.node} does not answer ipmitool: {answer.text}")
@@ -65,7 +65,7 @@ class _DeviceFault(OnNode):
         return {"ipmitool": "answers", "lamp": lit, "answered_s": round(answer.seconds, 3)}
 
 
-def _identify(cluster: Site, node: str) -> tuple[IpmiAnswer, str | None]:
+def _identify(cluster: ClusterHandle, node: str) -> tuple[IpmiAnswer, str | None]:
     """Tells the BMC of ``node`` to light its machine's lamp; returns its answer, and whose lamp lit up."""
     since = cluster.clock.now_ns()
     answer = ask_bmc(cluster, node, "identify")
@@ -85,8 +85,8 @@ class FenceDeviceDead(_DeviceFault):
     """The BMC of ``node`` answers nothing."""
 
     name: ClassVar[str] = "fence-device-dead"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the fencing device of <node> stops answering",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the fencing device of <node> stops answering",
              given="the fencing device of <node> does not answer"),
     )
     mode: ClassVar[BmcMode] = BmcMode.SILENT
@@ -94,7 +94,7 @@ class FenceDeviceDead(_DeviceFault):
     def costs(self, topology: Topology) -> Impact:
         return damage.device_out(topology, self.node, IPMI)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if ask_bmc(cluster, self.node, "power", "status").ok:
             raise FaultError(f"not confirmed: the BMC of {self.node} still answers ipmitool")
         return {"ipmitool": "no answer"}
@@ -108,8 +108,8 @@ class FenceDeviceSlow(_DeviceFault):
     seconds: Annotated[float, Seconds(0.1, 120), "by which each command is late"] = 10.0
     name: ClassVar[str] = "fence-device-slow"
     samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=2", "node={active} seconds=10")
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the fencing device of <node> becomes <seconds> slow",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the fencing device of <node> becomes <seconds> slow",
              given="the fencing device of <node> is <seconds> slow"),
     )
 
@@ -120,7 +120,7 @@ class FenceDeviceSlow(_DeviceFault):
     def costs(self, topology: Topology) -> Impact:
         return damage.device_late(topology, self.node, self.seconds)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer = ask_bmc(cluster, self.node, "power", "status", patience=self.seconds + 2)
         if not answer.ok or answer.seconds < self.seconds:
             raise FaultError(f"not confirmed: the BMC of {self.node} answered after {answer.seconds:.2f} s: "
@@ -134,8 +134,8 @@ class FenceDevicePassword(_DeviceFault):
     """The BMC of ``node`` refuses the password that the cluster has for it."""
 
     name: ClassVar[str] = "fence-device-password"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the fencing device of <node> begins to refuse the password",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the fencing device of <node> begins to refuse the password",
              given="the fencing device of <node> refuses the password"),
     )
     mode: ClassVar[BmcMode] = BmcMode.WRONG_PASSWORD
@@ -143,7 +143,7 @@ class FenceDevicePassword(_DeviceFault):
     def costs(self, topology: Topology) -> Impact:
         return damage.device_out(topology, self.node, IPMI)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer = ask_bmc(cluster, self.node, "power", "status")
         # a device that is silent refuses nobody: only a live one gets as far as RAKP 2
         if answer.ok or "HMAC" not in answer.text:
@@ -159,8 +159,8 @@ class FenceDeviceLies(_DeviceFault):
     name: ClassVar[str] = "fence-device-lies"
     # never drawn: every takeover trusts in it: two mounts are what it makes
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (
-        Says('the fencing device of <node> begins to answer "off" without cutting power',
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText('the fencing device of <node> begins to answer "off" without cutting power',
              given='the fencing device of <node> answers "off" without cutting power'),
     )
     mode: ClassVar[BmcMode] = BmcMode.LIES
@@ -169,7 +169,7 @@ class FenceDeviceLies(_DeviceFault):
         # the cluster is told that all is well, and has no reason not to go on: what this takes away is safety
         return Impact()
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # not by an "off": that would be a lie told to the cluster's judge by us
         answer, lit = _identify(cluster, self.node)
         if not answer.ok:
@@ -188,8 +188,8 @@ class FenceDeviceEarly(_DeviceFault):
     name: ClassVar[str] = "fence-device-early"
     # never drawn: as with one that lies: until the deed, whoever trusted in it has a second writer
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (
-        Says('the fencing device of <node> begins to answer "off" <seconds> before it cuts the power',
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText('the fencing device of <node> begins to answer "off" <seconds> before it cuts the power',
              given='the fencing device of <node> answers "off" <seconds> before it cuts the power'),
     )
 
@@ -197,13 +197,13 @@ class FenceDeviceEarly(_DeviceFault):
     def mode(self) -> BmcMode:
         return BmcMode.EARLY(self.seconds)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         begun = cluster.clock.now_ns()
         answer = ask_bmc(cluster, self.node, "identify")
         if not answer.ok:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not even answer: {answer.text}")
         # the lamp is a deed as the power cut is, and harms nobody; it is waited for from the answer on
-        waited = observed(cluster, lambda event: event.kind == "bmc.lamp" and event.data["by"] == self.node,
+        waited = wait_for_event(cluster, lambda event: event.kind == "bmc.lamp" and event.data["by"] == self.node,
                           self.seconds + _LAMP, f"the lamp that the BMC of {self.node} lights", begun)
         if waited < self.seconds / 2:
             raise FaultError(f"not confirmed: the BMC of {self.node} answered {waited:.2f} s before the deed, not "
@@ -219,7 +219,7 @@ class FenceDeviceEarly(_DeviceFault):
 class _Behaves(_DeviceFault):
     """A BMC whose behaviour shows only when it is to cut the power; until then it tells which it is of."""
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         begun = cluster.clock.now_ns()
         answer, lit = _identify(cluster, self.node)
         if not answer.ok or lit != self.node:
@@ -242,8 +242,8 @@ class FenceDeviceGentle(_Behaves):
     name: ClassVar[str] = "fence-device-gentle"
     # never drawn: how a device is built, said once of a topology; nothing that begins in the middle of a night
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the fencing device of <node> begins to shut it down gently, and to cut its power after <seconds>",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the fencing device of <node> begins to shut it down gently, and to cut its power after <seconds>",
              given="the fencing device of <node> shuts it down gently, and cuts its power after <seconds>"),
     )
 
@@ -263,8 +263,8 @@ class FenceDeviceOnNodeSupply(_Behaves):
     name: ClassVar[str] = "fence-device-on-node-supply"
     # never drawn: how a device is wired, said once of a topology; by itself it does nothing until a power fails
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the fencing device of <node> is plugged into the power supply of its node",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the fencing device of <node> is plugged into the power supply of its node",
              given="the fencing device of <node> loses its power with its node"),
     )
     mode: ClassVar[BmcMode] = BmcMode.ON_NODE_SUPPLY
@@ -280,17 +280,17 @@ class FenceDeviceLeavesOff(_Behaves):
     """The BMC of ``node`` cuts the power and never gives it again, whatever it is told."""
 
     name: ClassVar[str] = "fence-device-leaves-off"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the fencing device of <node> begins to leave it off",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the fencing device of <node> begins to leave it off",
              given="the fencing device of <node> leaves it off"),
     )
     mode: ClassVar[BmcMode] = BmcMode.LEAVES_OFF
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
         switch_on(cluster, self.node)  # nobody else will
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not cluster.is_running(self.node):
             raise FaultError(f"{self.node} is still off")
         waited = wait_tick(cluster, self.node, cluster.boot_deadline)
@@ -311,8 +311,8 @@ class FenceDeviceWrongNode(_DeviceFault):
     name: ClassVar[str] = "fence-device-wrong-node"
     # never drawn: the one that is to be fenced runs on and counts as off: two mounts are what it makes
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the fencing device of <node> is rewired to the power of <other>",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the fencing device of <node> is rewired to the power of <other>",
              given="the fencing device of <node> is wired to the power of <other>"),
     )
 
@@ -333,21 +333,21 @@ class FenceDeviceWrongNode(_DeviceFault):
         # for the cluster the node is fenced, and it goes on, with whoever is left
         return Impact(victims=frozenset({self.other}))
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         if self.other not in cluster.topology.cluster_nodes:
             raise FaultError(f"no node {self.other!r} with a fencing device; "
                              f"{', '.join(cluster.topology.cluster_nodes)} have one")
         super().inject(cluster)
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
         switch_on(cluster, self.other)  # shot in the other's place
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_tick(cluster, self.other, cluster.boot_deadline) if cluster.is_running(self.other) else None
         return {**super().confirm_healed(cluster), "other_ran_after_s": waited and round(waited, 3)}
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer, lit = _identify(cluster, self.node)
         if lit != self.other:
             raise FaultError(f"not confirmed: the BMC of {self.node} lights the lamp of {lit or 'nobody'}, not that of "

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.bridge_rule import table_of
-from fenceline.faults.claims import Claim, inside
+from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import InGuest
 from fenceline.faults.parameters import Choice, Networks, Nodes, Service
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import counted
 from fenceline.model import damage
@@ -19,7 +19,7 @@ from fenceline.model.addressing import address, device
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -41,9 +41,9 @@ class _Rules(InGuest):
         return table_of(self, "firewall")
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside(f"the rules {self._table}", self.node)})
+        return frozenset({guest_claim(f"the rules {self._table}", self.node)})
 
-    def _set(self, cluster: Site, hook: str, rules: dict[str, str], answer: str) -> None:
+    def _set(self, cluster: ClusterHandle, hook: str, rules: dict[str, str], answer: str) -> None:
         """Has what meets one of ``rules``, by the names of their counters, dropped or rejected at ``hook``."""
         lines = [f"table ip {self._table} {{", *(f"counter {name} {{ }}" for name in rules),
                  f"chain {hook} {{", f"type filter hook {hook} priority -10;",
@@ -52,14 +52,14 @@ class _Rules(InGuest):
                  *(f"{match} counter name {name} {answer}" for name, match in rules.items()), "}", "}", ""]
         cluster.session(self.node).run(["nft", "-f", "-"], within=20, text="\n".join(lines))
 
-    def _kept_out(self, cluster: Site) -> dict[str, int]:
+    def _kept_out(self, cluster: ClusterHandle) -> dict[str, int]:
         """How many packets each rule has kept out."""
         return counted(self._run(cluster, f"nft -j list counters table ip {self._table}"))
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return f"! nft list table ip {self._table} >/dev/null 2>&1 || nft delete table ip {self._table}"
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._table in self._run(cluster, "nft list tables ip").split():
             raise FaultError(f"the rules in the firewall of {self.node} are still there")
         return {"rules": "gone"}
@@ -89,13 +89,13 @@ class Firewall(_Rules):
     )
     # not between clients and the service: the link is up and the service runs, so that most clusters see nothing of it
     drawn: ClassVar[tuple[str, ...]] = (samples[0], samples[1], samples[4])
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the firewall of <node> drops what comes from the <networks>"),
-        Says("the firewall of <node> rejects what comes from the <networks>", answer="reject"),
-        Says("the firewall of <node> drops what goes to the <networks>", way="out"),
-        Says("the firewall of <node> drops what comes from <peers> on the <networks>"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the firewall of <node> drops what comes from the <networks>"),
+        StepText("the firewall of <node> rejects what comes from the <networks>", answer="reject"),
+        StepText("the firewall of <node> drops what goes to the <networks>", way="out"),
+        StepText("the firewall of <node> drops what comes from <peers> on the <networks>"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the firewall of <node> is open again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> is open again"),)
 
     def _others(self, topology: Topology, network: str) -> list[str]:
         return [node for node in topology.nodes_in(network)
@@ -109,7 +109,7 @@ class Firewall(_Rules):
         cost = damage.links_lost(topology, links)
         return cost | damage.outside_lost(topology, self.node, networks) if "*" in self.peers and networks else cost
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         topology, rules = cluster.topology, {}
         for number, network in enumerate(self.networks):
             others = self._others(topology, network)
@@ -122,7 +122,7 @@ class Firewall(_Rules):
             rules[f"shut{number}"] = match
         self._set(cluster, _HOOKS[self.way], rules, self.answer)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for network in self.networks:
             asked = next((one for one in self._others(cluster.topology, network) if cluster.is_running(one)), None)
             if asked is None:
@@ -154,23 +154,23 @@ class PortShut(_Rules):
     samples: ClassVar[tuple[str, ...]] = ("node={active} service={service}", "node={standby} service={service}")
     # never drawn: a cluster checks its services from inside, and so sees nothing of it
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the firewall of <node> drops what is sent to the port of <service>"),
-        Says("the firewall of <node> rejects what is sent to the port of <service>", answer="reject"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the firewall of <node> drops what is sent to the port of <service>"),
+        StepText("the firewall of <node> rejects what is sent to the port of <service>", answer="reject"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the firewall of <node> lets the port of <service> through again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> lets the port of <service> through again"),)
 
     def costs(self, topology: Topology) -> Impact:
         return Impact(unfit_for=frozenset({(self.service, self.node)}))
 
-    def _port(self, cluster: Site) -> int:
+    def _port(self, cluster: ClusterHandle) -> int:
         return cluster.topology.services[self.service].port
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         match = f'iifname != "lo" meta l4proto {{ tcp, udp }} th dport {self._port(cluster)}'
         self._set(cluster, "input", {"shut": match}, self.answer)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         topology = cluster.topology
         network = topology.networks_with("service")[0]
         asks = next((one for one in topology.nodes if one != self.node and network in topology.networks_of(one)

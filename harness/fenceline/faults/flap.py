@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import fault, is_event
-from fenceline.faults.claims import Claim, cable
+from fenceline.faults.claims import Claim, cable_claim
 from fenceline.faults.network import NetworkCut
 from fenceline.faults.parameters import Seconds
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -56,15 +56,15 @@ class LinkFlap(NetworkCut):
         "node={active} networks={heartbeat-nets}",
         "node={active} networks={service-net}",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the <networks> of <node> is down for <down> and up for <up>, again and again"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <networks> of <node> is down for <down> and up for <up>, again and again"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the <networks> of <node> stops flapping"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the <networks> of <node> stops flapping"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(cable(self.node, network, shared=False) for network in self.networks)
+        return frozenset(cable_claim(self.node, network, shared=False) for network in self.networks)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         links = [cluster.machine(self.node).link(network) for network in self.known(cluster)]
         phases = Phases(self.down, self.up)
 
@@ -76,7 +76,7 @@ class LinkFlap(NetworkCut):
 
         start_worker(cluster, self, turn, 0.0)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         within = 2 * (self.down + self.up) + 2
         patience = within + _SWITCHING
         network = self.networks[0]
@@ -99,7 +99,7 @@ class LinkFlap(NetworkCut):
                              f"{network}")
         return {"arp": "comes and goes", "down_s": round(out, 3), "up_s": round(back, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         try:
             stop_worker(cluster, self)
         finally:

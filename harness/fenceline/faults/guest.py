@@ -6,18 +6,18 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import EndsByItself, OnNode, fault, is_event, observed
-from fenceline.faults.claims import Claim, Once, inside
+from fenceline.faults.base import TimeLimited, OnNode, fault, is_event, wait_for_event
+from fenceline.faults.claims import Claim, OneShot, guest_claim
 from fenceline.faults.node import NodeFault, no_ticks, reach, wait_back, wait_tick, was_off
 from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
 from fenceline.faults.process import ages_of, daemon_process, service_daemon, signal_service
-from fenceline.faults.says import Says, who_serves
+from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -30,7 +30,7 @@ _TIDY_UP = 3.0  # s that children of a killed process take to follow it
 
 @fault
 @dataclass(frozen=True)
-class CpuOverload(EndsByItself, NodeFault):
+class CpuOverload(TimeLimited, NodeFault):
     """Real-time load on ``node`` that starves everything else, heartbeats included, for ``seconds``.
 
     SCHED_FIFO 99 is not preempted by corosync's SCHED_RR 99, and the kernel's 5 % for others is switched off. The
@@ -40,28 +40,28 @@ class CpuOverload(EndsByItself, NodeFault):
     seconds: Annotated[float, Seconds(1, 600), "after which it ends by itself"] = 20.0
     name: ClassVar[str] = "cpu-overload"
     samples: ClassVar[tuple[str, ...]] = ("node={active}", "node={storage-host}")
-    says: ClassVar[tuple[Says, ...]] = (Says("the CPU of <node> is overloaded for <seconds>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the CPU of <node> is overloaded for <seconds>"),)
 
     def costs(self, topology: Topology) -> Impact:
         return damage.starved(topology, self.node)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside("the load", self.node)})
+        return frozenset({guest_claim("the load", self.node)})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         # the start is put off a little, so that the answer to this very command still gets out
         cluster.session(self.node).run(
             f"[ ! -w {_RT_LIMIT} ] || echo -1 > {_RT_LIMIT}; "
             f"(sleep 0.3; exec chrt -f 99 stress-ng --cpu $(nproc) --cpu-method loop --timeout {self.seconds:.0f}s "
             "--quiet) </dev/null >/dev/null 2>&1 &", within=10)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         no_ticks(cluster, self.node, 0.8)
         if cluster.machine(self.node).power() is Power.PAUSED:
             raise FaultError(f"not confirmed: {self.node} is paused, not overloaded")
         return {"agent": "not scheduled for 0.8 s"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if cluster.machine(self.node).power() is Power.OFF:
             cluster.power_on(self.node)
         else:
@@ -72,7 +72,7 @@ class CpuOverload(EndsByItself, NodeFault):
 
 @fault
 @dataclass(frozen=True)
-class DaemonKill(Once, OnNode):
+class DaemonKill(OneShot, OnNode):
     """A cluster daemon of ``node`` is killed with SIGKILL: its main process, or all of them at once.
 
     Children of a main process may see its end and tidy up: keepalived's take the address away. Killed with it, they
@@ -91,16 +91,16 @@ class DaemonKill(Once, OnNode):
         "node={active} daemon=ipfail",
         "node={active} daemon=sbd",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the daemon <daemon> is killed on <node>"),
-        Says("all processes of the daemon <daemon> are killed on <node>", processes="all"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the daemon <daemon> is killed on <node>"),
+        StepText("all processes of the daemon <daemon> are killed on <node>", processes="all"),
     )
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
 
     def costs(self, topology: Topology) -> Impact:
         return damage.daemon_out(topology, self.node, self.daemon)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         process = daemon_process(cluster, self.daemon)
         which = "-o " if self.processes == "main" else ""  # the oldest has forked the others
         # stopped first: none is to see the other's end and still have time for what it does then. From the youngest to
@@ -116,7 +116,7 @@ class DaemonKill(Once, OnNode):
             raise FaultError({3: f"{self.daemon} does not run on {self.node}"}.get(
                 out.status, f"{self.daemon} on {self.node} survives SIGKILL ({out.status})"))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         process = daemon_process(cluster, self.daemon)
         ages: list[int] = []
 
@@ -135,11 +135,11 @@ class DaemonKill(Once, OnNode):
             return {"process": f"gone with {self.node}"}
         return {"process": "respawned" if ages else "gone"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if reach(cluster, self.node):
             cluster.stack.start_daemon(self.node, self.daemon)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_back(cluster, self.node)
         process = daemon_process(cluster, self.daemon)
         waited += cluster.poll(lambda: cluster.session(self.node).run(["pgrep", "-x", process], within=15,
@@ -150,7 +150,7 @@ class DaemonKill(Once, OnNode):
 
 @fault
 @dataclass(frozen=True)
-class ServiceKill(Once, OnNode):
+class ServiceKill(OneShot, OnNode):
     """The daemon of ``service`` is killed with SIGKILL on ``node``, where it runs; of an NFS server the threads are
     ended."""
 
@@ -158,33 +158,33 @@ class ServiceKill(Once, OnNode):
     name: ClassVar[str] = "service-kill"
     on_serving: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service}",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the process of <service> is killed", node=who_serves),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the process of <service> is killed", node=serving_node),)
 
     def costs(self, topology: Topology) -> Impact:
         return Impact(disturbed=frozenset({self.service}))
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         daemon = service_daemon(cluster, self.service)
         if not daemon.ended_by:
             signal_service(cluster, self.node, self.service, "SIGSTOP", "SIGKILL")
         elif not cluster.session(self.node).run(daemon.ended_by, within=15, check=False).ok:
             raise FaultError(f"no {daemon.name} runs on {self.node}")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         port = cluster.topology.services[self.service].daemon.port
         try:
-            waited = observed(cluster, is_event("listen", self.node, port=port, present=False), 3,
+            waited = wait_for_event(cluster, is_event("listen", self.node, port=port, present=False), 3,
                               f"port {port} of {self.node} to close", since_ns)
         except FaultError as error:
             raise FaultError(f"{error.message} (restarted faster than it can be seen?)") from error
         return {"port": port, "closed_after_s": round(waited, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         """The cluster heals it; but one that only moves addresses starts no service again."""
         if cluster.topology.stack.moves_addresses_only and reach(cluster, self.node):
             cluster.stack.start_daemon(self.node, service_daemon(cluster, self.service).name)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"healed_by": "its start" if cluster.topology.stack.moves_addresses_only else "the cluster"}
 
 

@@ -10,11 +10,11 @@ from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import fault, is_event
 from fenceline.faults.node import NodeFault, PowerOff
 from fenceline.faults.parameters import Number, Percent
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model import damage
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.cost import Impact
     from fenceline.model.topology import Topology
 
@@ -39,16 +39,16 @@ class CpuSlow(NodeFault):
     name: ClassVar[str] = "cpu-slow"
     samples: ClassVar[tuple[str, ...]] = ("node={active} times=10", "node={standby} times=100")
     needs: ClassVar[tuple[str, ...]] = ("virtual time",)
-    says: ClassVar[tuple[Says, ...]] = (Says("all work of <node> takes <times:number> times as long"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("<node> is as fast as before"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("all work of <node> takes <times:number> times as long"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is as fast as before"),)
 
     def costs(self, topology: Topology) -> Impact:
         return damage.slow(topology, self.node, self.times)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).slow_down(self.times)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """By what the same calls take longer than on a machine that no fault has hit, if there is one. A node that is
         too slow to make them at all is not waited for: the fault would stay for minutes after its time."""
         hit = {node for one in (cluster.faults.active if cluster.faults else ()) for node in one.fault.targets}
@@ -68,13 +68,13 @@ class CpuSlow(NodeFault):
                              f"{theirs * 1e6:.1f} us on {other}")
         return {"times": round(seen, 2)}
 
-    def _calls(self, cluster: Site, node: str, within: float) -> tuple[float, float]:
+    def _calls(self, cluster: ClusterHandle, node: str, within: float) -> tuple[float, float]:
         """How long (s) a system call takes on ``node``, and the whole command that tells it."""
         count, begun = max(10, round(_CALLS / self.times)), cluster.clock.now()
         said = cluster.session(node).run(f"dd if=/dev/zero of=/dev/null bs=1 count={count} 2>&1", within=within).out
         return float(_TAKES.search(said)[1]) / (2 * count), cluster.clock.now() - begun  # reads and writes
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).slow_down(cluster.topology.nodes[self.node].slowness)
 
 
@@ -87,13 +87,13 @@ class PowerOffTorn(PowerOff):
     percent: Annotated[float, Percent()] = 50.0
     name: ClassVar[str] = "power-off-torn"
     needs: ClassVar[tuple[str, ...]] = ("virtual time",)
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the power of <node> is cut with <percent:number> % of its disks' caches written"),)
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the power of <node> is cut with <percent:number> % of its disks' caches written"),)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).tear_writes(self.percent / 100)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         told = super().confirm(cluster, since_ns)
         torn = next(event.data for event in cluster.log.events() if event.t_ns >= since_ns
                     and is_event("disk.torn", self.node)(event))

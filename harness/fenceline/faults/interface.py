@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
-from fenceline.faults.claims import Claim, inside
+from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.network import NetworkCut
 from fenceline.faults.node import reach
 from fenceline.faults.parameters import Choice
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model.addressing import address, device
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -36,16 +36,16 @@ class InterfaceDown(NetworkCut):
         "node={active} networks={heartbeat-nets}",
         "node={active} networks={service-net}",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the interface of <node> in the <networks> is taken down"),
-        Says("the interface of <node> in the <networks> is taken down, and its addresses with it", addresses="gone"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the interface of <node> in the <networks> is taken down"),
+        StepText("the interface of <node> in the <networks> is taken down, and its addresses with it", addresses="gone"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the interface of <node> in the <networks> is brought up again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the interface of <node> in the <networks> is brought up again"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(inside(f"the interface in {network}", self.node) for network in self.networks)
+        return frozenset(guest_claim(f"the interface in {network}", self.node) for network in self.networks)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         networks = self.known(cluster)
         barred = [one for one in networks if cluster.topology.networks[one].role == "management"]
         if barred:
@@ -55,13 +55,13 @@ class InterfaceDown(NetworkCut):
             flush = f"; ip addr flush dev {card}" if self.addresses == "gone" else ""
             cluster.session(self.node).run(f"ip link set dev {card} down{flush}", within=20)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         out = [network for network in self.networks if not cluster.machine(self.node).link(network).is_up()]
         if out:
             raise FaultError(f"not confirmed: it is the cable of {self.node} in {', '.join(out)} that is out")
         return {"cable": "in", **super().confirm(cluster, since_ns)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if self.node not in cluster.topology.nodes or not reach(cluster, self.node):
             return  # one that was fenced for it boots with its interfaces up
         plugged = cluster.topology.networks_of(self.node)

@@ -13,8 +13,8 @@ from fenceline.core.errors import FaultError, HostError
 from fenceline.faults.base import fault
 from fenceline.faults.node import wait_running
 from fenceline.faults.parameters import Number, Percent, Seconds
-from fenceline.faults.says import Says
-from fenceline.faults.shares import SIGMAS, by_chance, enough
+from fenceline.faults.step_text import StepText
+from fenceline.faults.sampling_error import SIGMAS, by_chance, enough
 from fenceline.faults.traffic import NodeTraffic
 from fenceline.guest.ping import Ping, parse_ping, ping_command
 from fenceline.machines.packets import Shaping
@@ -23,7 +23,7 @@ from fenceline.model.addressing import address, device
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -55,7 +55,7 @@ class _Netem(NodeTraffic):
         """What of ``ping`` proves the effect; None: it does not."""
         raise NotImplementedError
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._check_plugged(cluster)
         try:
             cluster.fabric.shape(self.node, self.network, self._shaping())
@@ -70,14 +70,14 @@ class _Netem(NodeTraffic):
         cluster.session(self.node).run(f"modprobe sch_netem && tc qdisc add dev {card} root "
                                        f"{' '.join(self._shaping().tc)}", within=20)
 
-    def _peer(self, cluster: Site) -> str:
+    def _peer(self, cluster: ClusterHandle) -> str:
         topology = cluster.topology
         for name in topology.nodes:
             if name != self.node and self.network in topology.networks_of(name) and cluster.is_running(name):
                 return name
         raise FaultError(f"not confirmed: nobody else runs on {self.network} that could be asked")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         asks, asked, at_port = self.node, self._peer(cluster), self._is_shaped(cluster)
         if at_port:  # what the node receives: its kernel drops a damaged question, where ping believes a damaged answer
             asks, asked = asked, asks
@@ -95,7 +95,7 @@ class _Netem(NodeTraffic):
         return {**shown, "pings": ping.sent, "netem": f"of the {whose}, on what the node receives" if at_port
                 else "of the guest, on what it sends"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         cluster.fabric.unshape(self.node, self.network, self._discipline)
         # a machine that is off, hangs or was rebooted has lost it, or is switched on without it
         if wait_running(cluster, self.node):
@@ -103,7 +103,7 @@ class _Netem(NodeTraffic):
             cluster.session(self.node).run(f"tc qdisc show dev {card} root | grep -qw netem || exit 0; "
                                            f"tc qdisc del dev {card} root", within=20)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._is_shaped(cluster):
             raise FaultError(f"netem is still on the port of {self.node} in {self.network}")
         if not wait_running(cluster, self.node):
@@ -131,9 +131,9 @@ class PacketDelay(_Netem):
         "node={active} network={storage-net} delay=100ms",
         "node={active} network={management-net} delay=100ms",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the packets of <node> on the <network> are <delay:ms> late"),
-        Says("the packets of <node> on the <network> are <delay:ms> late, give or take <jitter:ms>"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the packets of <node> on the <network> are <delay:ms> late"),
+        StepText("the packets of <node> on the <network> are <delay:ms> late, give or take <jitter:ms>"),
     )
 
     def __post_init__(self) -> None:
@@ -173,7 +173,7 @@ class PacketDuplicate(_NetemShare):
     """``percent`` of the packets of ``node`` in ``network`` come twice."""
 
     name: ClassVar[str] = "packet-duplicate"
-    says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the packets of <node> on the <network> are duplicated"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are duplicated"),)
 
     def costs(self, topology: Topology) -> Impact:
         return Impact()
@@ -192,7 +192,7 @@ class PacketReorder(_NetemShare):
 
     percent: Annotated[float, Percent(high=99), "of the packets"] = 10.0
     name: ClassVar[str] = "packet-reorder"
-    says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the packets of <node> on the <network> are reordered"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are reordered"),)
 
     def costs(self, topology: Topology) -> Impact:
         return packetdamage.packets_late(topology, self.network, self.node, _OVERTAKEN)
@@ -214,7 +214,7 @@ class PacketCorrupt(_NetemShare):
         "node={active} network={heartbeat-net} percent=1",
         "node={active} network={heartbeat-net} percent=20",
     )
-    says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the packets of <node> on the <network> are corrupted"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are corrupted"),)
 
     def costs(self, topology: Topology) -> Impact:
         # what is corrupt is dropped by whoever checks it
@@ -239,8 +239,8 @@ class PacketLossBursts(_NetemShare):
     burst: Annotated[float, Number(1, 20, "packets"), "lost in a row, on average"] = 5.0
     name: ClassVar[str] = "packet-loss-bursts"
     samples: ClassVar[tuple[str, ...]] = ("node={active} network={heartbeat-net} percent=2 burst=5",)
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("<percent> % of the packets of <node> on the <network> are lost, <burst> in a row"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the packets of <node> on the <network> are lost, <burst> in a row"),
     )
 
     def costs(self, topology: Topology) -> Impact:
@@ -285,8 +285,8 @@ class PacketHold(_Netem):
         "node={active} network={heartbeat-net} period=50ms",
         "node={active} network={heartbeat-net} period=500ms",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the packets of <node> on the <network> are held, and delivered every <period:ms>"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the packets of <node> on the <network> are held, and delivered every <period:ms>"),
     )
 
     def costs(self, topology: Topology) -> Impact:

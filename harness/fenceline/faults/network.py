@@ -13,10 +13,10 @@ from fenceline.core.errors import FaultError, MachineError, Timeout
 from fenceline.core.wait import poll_until
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.bridge_rule import BridgeRule, table_of
-from fenceline.faults.claims import Claim, cable
+from fenceline.faults.claims import Claim, cable_claim
 from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Seconds
-from fenceline.faults.says import Says, Stage, all_members
-from fenceline.faults.shares import by_chance, enough
+from fenceline.faults.step_text import StepText, StepContext, all_members
+from fenceline.faults.sampling_error import by_chance, enough
 from fenceline.guest.ping import ping_command
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage, packetdamage
@@ -24,7 +24,7 @@ from fenceline.model.addressing import address
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -36,12 +36,12 @@ _COUNT, _LISTEN = 20.0, 2.0
 _PING_EVERY = 0.002  # s; the least that iputils allows without flooding
 
 
-def running_in(cluster: Site, network: str) -> list[str]:
+def running_in(cluster: ClusterHandle, network: str) -> list[str]:
     """The machines that run, and are plugged into ``network``."""
     return [node for node in cluster.topology.nodes_in(network) if cluster.is_running(node)]
 
 
-def _all_networks(stage: Stage, words: Mapping[str, Any]) -> tuple[str, ...]:
+def _all_networks(stage: StepContext, words: Mapping[str, Any]) -> tuple[str, ...]:
     return tuple(stage.cluster.topology.networks_of(words["node"]))
 
 
@@ -68,26 +68,26 @@ class NetworkCut(OnNode):
         "node={real-server-2} networks={management-net}",
         "node={client} networks={service-net}",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the <networks> of <node> is cut"),
-        Says("all networks of <node> are cut", networks=_all_networks),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <networks> of <node> is cut"),
+        StepText("all networks of <node> are cut", networks=_all_networks),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (
-        Says("the networks of <node> are mended"),
-        Says("the <networks> of <node> is mended"),
+    heal_says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the networks of <node> are mended"),
+        StepText("the <networks> of <node> is mended"),
     )
 
     def costs(self, topology: Topology) -> Impact:
         return damage.cables_cut(topology, self.node, self.networks)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(cable(self.node, network) for network in self.networks)
+        return frozenset(cable_claim(self.node, network) for network in self.networks)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         for network in self.known(cluster):
             cluster.machine(self.node).link(network).down()
 
-    def known(self, cluster: Site) -> tuple[str, ...]:
+    def known(self, cluster: ClusterHandle) -> tuple[str, ...]:
         """The networks that are to be cut.
 
         Raises:
@@ -100,27 +100,27 @@ class NetworkCut(OnNode):
                 raise FaultError(f"{self.node} is not plugged into {network!r}; it is into {', '.join(plugged)}")
         return self.networks
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         heard = [network for network in self.networks if cluster.fabric.answers_arp(self.node, network, 0.3)]
         if heard:
             raise FaultError(f"not confirmed: {self.node} still answers ARP on {', '.join(heard)}")
         return {"arp": "no answer for 300 ms"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         self.plug_in(cluster, self)
 
-    def plug_in(self, cluster: Site, fault: Any) -> None:
+    def plug_in(self, cluster: ClusterHandle, fault: Any) -> None:
         """Plugs in what ``fault``, which this is or is part of, has cut, but for what another fault wants out."""
         # those that there are: a name that there is not was refused, and nothing cut
         plugged = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
         for network in self.networks:
-            if network in plugged and not cluster.faults.keeps(fault, cable(self.node, network)):
+            if network in plugged and not cluster.faults.keeps(fault, cable_claim(self.node, network)):
                 cluster.machine(self.node).link(network).up()
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self.is_plugged_in(cluster, self)
 
-    def is_plugged_in(self, cluster: Site, fault: Any) -> dict[str, Any]:
+    def is_plugged_in(self, cluster: ClusterHandle, fault: Any) -> dict[str, Any]:
         """What shows that all is plugged in that ``fault``, which this is or is part of, had cut, but for what another
         fault wants out.
 
@@ -131,7 +131,7 @@ class NetworkCut(OnNode):
                 cluster.topology.networks_of(self.node)):
             return {"links": "as they were: there are no such ones"}
         networks = [network for network in self.networks
-                    if not cluster.faults.keeps(fault, cable(self.node, network))]
+                    if not cluster.faults.keeps(fault, cable_claim(self.node, network))]
         down = [network for network in networks if not cluster.machine(self.node).link(network).is_up()]
         if down:
             raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still out")
@@ -156,10 +156,10 @@ class CutOneByOne:
     networks: Annotated[Networks, "that the nodes are plugged into"]
     interval: Annotated[float, Seconds(0.1, 60), "from one cable to the next"] = 1.0
     name: ClassVar[str] = "cut-one-by-one"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the <networks> of every node is cut, one by one, <interval> apart", nodes=all_members),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <networks> of every node is cut, one by one, <interval> apart", nodes=all_members),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the cut cables are plugged in again, the last one first"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the cut cables are plugged in again, the last one first"),)
 
     @property
     def targets(self) -> tuple[str, ...]:
@@ -174,26 +174,26 @@ class CutOneByOne:
     def costs(self, topology: Topology) -> Impact:
         return reduce(or_, (cut.costs(topology) for cut in self._cuts()))
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         for cut in self._cuts():
             cut.known(cluster)
         self._one_by_one(cluster, self._cuts(), lambda cut: cut.inject(cluster))
 
-    def _one_by_one(self, cluster: Site, cuts: list[NetworkCut], action: Callable[[NetworkCut], None]) -> None:
+    def _one_by_one(self, cluster: ClusterHandle, cuts: list[NetworkCut], action: Callable[[NetworkCut], None]) -> None:
         for number, cut in enumerate(cuts):
             if number:
                 cluster.clock.sleep(self.interval)
             action(cut)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         order = [event.node for event in cluster.log.events() if event.t_ns >= since_ns and event.kind == "link.down"
                  and event.data["network"] == self.networks[0]]
         return {"order": order, **{cut.node: cut.confirm(cluster, since_ns)["arp"] for cut in self._cuts()}}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         self._one_by_one(cluster, self._cuts()[::-1], lambda cut: cut.plug_in(cluster, self))
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {cut.node: cut.is_plugged_in(cluster, self)["arp"] for cut in self._cuts()}
 
 
@@ -219,7 +219,7 @@ class PacketDrop(BridgeRule, OnCluster):
         "network={management-net} percent=10",
         "network={management-net} percent=50",
     )
-    says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the packets on the <network> are dropped"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets on the <network> are dropped"),)
 
     @property
     def _table(self) -> str:
@@ -232,14 +232,14 @@ class PacketDrop(BridgeRule, OnCluster):
     def costs(self, topology: Topology) -> Impact:
         return packetdamage.packets_lost(topology, self.network, self.percent)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         topology, fabric = cluster.topology, cluster.fabric
         if self.network not in topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(topology.networks)}")
         cards = [(node, self.network) for node in topology.nodes_in(self.network)]
         fabric.drop(self._table, [Drop(self._match(topology), cards)], self.percent)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         total = dropped = 0
 
         def is_enough() -> bool:
@@ -262,7 +262,7 @@ class PacketDrop(BridgeRule, OnCluster):
         """So many packets tell the share, with enough drops to tell it from none."""
         return max(_ENOUGH_PACKETS, enough(self.percent))
 
-    def _make_traffic(self, cluster: Site) -> None:
+    def _make_traffic(self, cluster: ClusterHandle) -> None:
         """One machine pings another: in a management network there is hardly a packet between two monitors."""
         running = running_in(cluster, self.network)
         if len(running) > 1:
@@ -270,7 +270,7 @@ class PacketDrop(BridgeRule, OnCluster):
             with contextlib.suppress(MachineError):  # what there is, is counted all the same
                 cluster.session(running[0]).run(command, within=_COUNT, check=False)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
-        if self._is_there(cluster):
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
             raise FaultError(f"the drop rule on {self.network} is still there")
         return {"rule": "gone"}

@@ -7,13 +7,13 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import EndsByItself, OnCluster, fault
+from fenceline.faults.base import TimeLimited, OnCluster, fault
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
 from fenceline.faults.node import wait_running
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.process import ages_of
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import damage
 from fenceline.model.addressing import management_address
@@ -21,7 +21,7 @@ from fenceline.model.cost import Impact
 from fenceline.storage.nfs import server as nfs
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -38,7 +38,7 @@ _NOTICED = 20.0  # s within which a client notices
 _BACK = 60.0  # s within which all is as before
 
 
-def answers(cluster: Site, address: str) -> bool:
+def answers(cluster: ClusterHandle, address: str) -> bool:
     """Whether an NFS server answers a NULL call at ``address``, asked by the harness itself."""
     with cluster.fabric.tcp_socket() as sock:
         sock.settimeout(_PATIENCE)
@@ -59,16 +59,16 @@ def _all_out(topology: Topology) -> Impact:
 class _ServerFault(OnCluster):
     needs: ClassVar[tuple[str, ...]] = ("nfs",)
 
-    def _server(self, cluster: Site) -> str:
+    def _server(self, cluster: ClusterHandle) -> str:
         if cluster.topology.storage.nfs is None:
             raise FaultError(f"{cluster.topology.name} has no NFS storage")
         return cluster.topology.storage.nfs.server
 
-    def _address(self, cluster: Site) -> str:
+    def _address(self, cluster: ClusterHandle) -> str:
         # the harness has no address in the storage network; the server answers in every network
         return str(management_address(cluster.topology, self._server(cluster)))
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = cluster.poll(lambda: answers(cluster, self._address(cluster)), _BACK,
                               f"{self._server(cluster)} to answer as an NFS server", FaultError)
         return {"null_call": "answered", "waited_s": round(waited, 3)}
@@ -76,15 +76,15 @@ class _ServerFault(OnCluster):
 
 @fault
 @dataclass(frozen=True)
-class NfsRestart(EndsByItself, _ServerFault):
+class NfsRestart(TimeLimited, _ServerFault):
     """The NFS server is restarted: it forgets what its clients have open, and lets only former ones in for a while."""
 
     seconds: Annotated[float, Seconds(0, 300), "that it is away"] = 0.0
     name: ClassVar[str] = "nfs-restart"
     samples: ClassVar[tuple[str, ...]] = ("seconds=5",)
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the NFS server is restarted"),
-        Says("the NFS server is away for <seconds>"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the NFS server is restarted"),
+        StepText("the NFS server is away for <seconds>"),
     )
 
     def costs(self, topology: Topology) -> Impact:
@@ -97,13 +97,13 @@ class NfsRestart(EndsByItself, _ServerFault):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the daemon of the NFS server")})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         start = nfs.start_command(cluster.topology.storage.nfs) if self._server(cluster) else ""
         # in the background: who asks need not stay for it
         cluster.session(self._server(cluster)).run(
             f"rpc.nfsd 0 || exit 1; (sleep {self.seconds:g}; {start}) </dev/null >/dev/null 2>&1 &", within=30)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """By the age of the kernel's threads; none while it is away."""
         ages: list[int] = []
 
@@ -115,7 +115,7 @@ class NfsRestart(EndsByItself, _ServerFault):
             raise FaultError("not confirmed: the NFS server is there already")
         return {"nfsd_threads": len(ages)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         """It comes back by itself; whoever can't wait starts it."""
         if wait_running(cluster, self._server(cluster)):
             cluster.session(self._server(cluster)).run(
@@ -128,14 +128,14 @@ class NfsHang(BridgeRule, _ServerFault):
     """The NFS server hangs: nothing that is sent to its port, or from it, arrives; all else goes on."""
 
     name: ClassVar[str] = "nfs-hang"
-    says: ClassVar[tuple[Says, ...]] = (Says("the NFS server hangs"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the NFS server goes on"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the NFS server hangs"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the NFS server goes on"),)
     _table: ClassVar[str] = "fl_nfs_hang"
 
     def costs(self, topology: Topology) -> Impact:
         return _all_out(topology)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         server = self._server(cluster)
         ports = ((nfs.PORT, nfs.PORT),)
         cluster.fabric.drop(self._table, [
@@ -143,7 +143,7 @@ class NfsHang(BridgeRule, _ServerFault):
                  [(server, network) for network in cluster.topology.networks_of(server)]),
             Drop(Packets("tcp", ports))])
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if answers(cluster, self._address(cluster)):
             raise FaultError(f"not confirmed: {self._server(cluster)} still answers a NULL call")
         network = cluster.topology.networks_with("storage")[0]
@@ -163,10 +163,10 @@ class NfsStale(_ServerFault):
     """The exports of the NFS server are exchanged: every file handle that a client has is stale."""
 
     name: ClassVar[str] = "nfs-stale"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the file handles of the NFS server's clients are stale"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the file handles of the NFS server's clients are stale"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the NFS server has its old exports again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the NFS server has its old exports again"),)
 
     def costs(self, topology: Topology) -> Impact:
         # whoever mounts it anew is served; a stop may fail over what is mounted now
@@ -175,7 +175,7 @@ class NfsStale(_ServerFault):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the exports of the NFS server")})
 
-    def _export(self, cluster: Site, added: int) -> None:
+    def _export(self, cluster: ClusterHandle, added: int) -> None:
         topology = cluster.topology
         self._server(cluster)
         lines = ["exportfs -ua"]
@@ -184,10 +184,10 @@ class NfsStale(_ServerFault):
             lines.append(f"exportfs -o {options.rstrip(')')} {who}:{nfs.path(name)}")
         cluster.session(self._server(cluster)).run(" && ".join([*lines, "exportfs -f"]), within=30)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._export(cluster, _STALE_FSID)
 
-    def _states(self, cluster: Site) -> dict[str, str]:
+    def _states(self, cluster: ClusterHandle) -> dict[str, str]:
         """What each node that has an export mounted is told by it: "stale", "there" or something else."""
         mountpoints = [service.filesystem.mountpoint for service in cluster.topology.services.values()
                        if service.filesystem and service.filesystem.export]
@@ -203,7 +203,7 @@ class NfsStale(_ServerFault):
                     found[node] = "there" if done.ok else told
         return found
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         seen: dict[str, str] = {}
 
         def is_stale() -> bool:
@@ -213,11 +213,11 @@ class NfsStale(_ServerFault):
         cluster.poll(is_stale, _NOTICED, f"whoever has it mounted to be told so ({seen or 'nobody has'})", FaultError)
         return {"clients": dict(seen)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if wait_running(cluster, self._server(cluster)):  # one that is off boots with its exports as they were
             self._export(cluster, 0)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         super().confirm_healed(cluster)
         cluster.poll(lambda: "stale" not in self._states(cluster).values(), _BACK,
                      "no client to have a stale file handle", FaultError)

@@ -6,16 +6,16 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError, Timeout
-from fenceline.faults.base import OnNode, fault, is_event, observed
-from fenceline.faults.claims import Claim, inside, power
-from fenceline.faults.says import Says
+from fenceline.faults.base import OnNode, fault, is_event, wait_for_event
+from fenceline.faults.claims import Claim, guest_claim, power_claim
+from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.model.fencing import SBD
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -24,7 +24,7 @@ FAMILY = ("Node", "outside: the machine's driver", "the machine is resumed, or s
 _SILENCE = 1.0  # s without the agent's tick (4 a second) that proves that a guest is not scheduled
 
 
-def no_ticks(cluster: Site, node: str, seconds: float = _SILENCE) -> None:
+def no_ticks(cluster: ClusterHandle, node: str, seconds: float = _SILENCE) -> None:
     """Returns when ``node``'s agent has been silent for ``seconds``.
 
     Raises:
@@ -40,16 +40,16 @@ def no_ticks(cluster: Site, node: str, seconds: float = _SILENCE) -> None:
     raise FaultError(f"not confirmed: {node}'s agent still runs")
 
 
-def wait_tick(cluster: Site, node: str, within: float) -> float:
+def wait_tick(cluster: ClusterHandle, node: str, within: float) -> float:
     """Waits until ``node``'s agent is heard again; returns the seconds waited.
 
     Raises:
         FaultError: it was not.
     """
-    return observed(cluster, is_event("tick", node), within, f"a tick of {node}'s agent", cluster.clock.now_ns())
+    return wait_for_event(cluster, is_event("tick", node), within, f"a tick of {node}'s agent", cluster.clock.now_ns())
 
 
-def wait_back(cluster: Site, node: str) -> float:
+def wait_back(cluster: ClusterHandle, node: str) -> float:
     """Waits until ``node``'s agent is heard and SSH answers; returns the seconds waited for the agent.
 
     Raises:
@@ -60,35 +60,35 @@ def wait_back(cluster: Site, node: str) -> float:
     return waited
 
 
-def switch_on(cluster: Site, node: str) -> None:
+def switch_on(cluster: ClusterHandle, node: str) -> None:
     """Switches ``node`` on if it is off."""
     if cluster.machine(node).power() is Power.OFF:
         cluster.power_on(node)
 
 
-def was_off(cluster: Site, node: str, since_ns: int) -> bool:
+def was_off(cluster: ClusterHandle, node: str, since_ns: int) -> bool:
     """Whether ``node`` lost its power since then: it was fenced for what was done to it."""
     return any(is_event("power.off", node)(event) for event in cluster.log.events() if event.t_ns >= since_ns)
 
 
-def wait_booted(cluster: Site, node: str, since_ns: int, later: float = 0.0) -> float:
+def wait_booted(cluster: ClusterHandle, node: str, since_ns: int, later: float = 0.0) -> float:
     """Waits until ``node``'s agent has been started since then, which may take ``later`` seconds longer than usual;
     returns the seconds waited.
 
     Raises:
         FaultError: it was not.
     """
-    return observed(cluster, is_event("agent.start", node), later + cluster.boot_deadline, f"{node} to boot again",
+    return wait_for_event(cluster, is_event("agent.start", node), later + cluster.boot_deadline, f"{node} to boot again",
                     since_ns)
 
 
-def start_component(cluster: Site, node: str, component: str) -> bool:
+def start_component(cluster: ClusterHandle, node: str, component: str) -> bool:
     """Starts ``component`` alone, where all of the cluster software was stopped; one that runs goes on. Returns whether
     it could be."""
     return cluster.session(node).run(["systemctl", "start", f"{component}.service"], within=60, check=False).ok
 
 
-def wait_running(cluster: Site, node: str) -> bool:
+def wait_running(cluster: ClusterHandle, node: str) -> bool:
     """Whether ``node`` runs. One that does may be booting, after having been fenced: SSH is waited for.
 
     Raises:
@@ -100,7 +100,7 @@ def wait_running(cluster: Site, node: str) -> bool:
     return True
 
 
-def reach(cluster: Site, node: str, later: float = 0.0) -> bool:
+def reach(cluster: ClusterHandle, node: str, later: float = 0.0) -> bool:
     """Waits for SSH to ``node``, which may be booting, or let nobody in for ``later`` seconds; returns whether there is
     anything to undo there. One that is off, fenced because of what was done to it, is only switched on: it boots
     without that."""
@@ -120,24 +120,24 @@ class InGuest(OnNode):
     holds: ClassVar[str] = ""
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside(self.holds or f"what {self.name} does", self.node)})
+        return frozenset({guest_claim(self.holds or f"what {self.name} does", self.node)})
 
-    def _run(self, cluster: Site, line: str, within: float = 20.0) -> str:
+    def _run(self, cluster: ClusterHandle, line: str, within: float = 20.0) -> str:
         return cluster.session(self.node).run(line, within=within).out
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         """The command that undoes it, and that may be repeated."""
         raise NotImplementedError
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if reach(cluster, self.node):
             self._run(cluster, self._undo(cluster), 30)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_back(cluster, self.node)
         return {"waited_s": round(waited, 3), **self._gone(cluster)}
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         """What shows that it is undone.
 
         Raises:
@@ -151,14 +151,14 @@ class NodeFault(OnNode):
     """Something that becomes of the machine itself; healed when its agent is heard again."""
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({power(self.node)})
+        return frozenset({power_claim(self.node)})
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"waited_s": round(wait_tick(cluster, self.node, cluster.boot_deadline), 3)}
 
 
 #: Whatever a machine is off for, this is said of it.
-SWITCHED_ON = (Says("<node> is switched on"),)
+SWITCHED_ON = (StepText("<node> is switched on"),)
 #: What it costs is shown for a machine of each kind.
 _ANY_MACHINE = tuple(f"node={{{role}}}" for role in (
     "active", "standby", "storage-host", "quorum-device", "real-server", "client"))
@@ -171,14 +171,14 @@ class PowerOff(NodeFault):
 
     name: ClassVar[str] = "power-off"
     samples: ClassVar[tuple[str, ...]] = _ANY_MACHINE
-    says: ClassVar[tuple[Says, ...]] = (Says("the power of <node> is cut"),)
-    heal_says: ClassVar[tuple[Says, ...]] = SWITCHED_ON
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the power of <node> is cut"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = SWITCHED_ON
 
     def costs(self, topology: Topology) -> Impact:
         return damage.machine_lost(topology, self.node)
 
     @staticmethod
-    def heal_other(cluster: Site, node: str) -> bool:
+    def heal_other(cluster: ClusterHandle, node: str) -> bool:
         """Switches ``node`` on where something else left it off: a fencing, a power cut of all. Returns whether it was
         off; somebody may have been quicker: who boots first fences the others, and so switches them on (seen)."""
         if cluster.machine(node).power() is Power.OFF:
@@ -186,15 +186,15 @@ class PowerOff(NodeFault):
             wait_tick(cluster, node, cluster.boot_deadline)
         return any(event.kind == "power.off" and event.node == node for event in cluster.log.events())
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).power_off()
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        observed(cluster, is_event("power.off", self.node), 5, f"the end of {self.node}'s power", since_ns)
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.off", self.node), 5, f"the end of {self.node}'s power", since_ns)
         no_ticks(cluster, self.node)
         return {"agent": f"silent for {_SILENCE:g} s"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         switch_on(cluster, self.node)
 
 
@@ -205,13 +205,13 @@ class Panic(PowerOff):
 
     name: ClassVar[str] = "panic"
     needs: ClassVar[tuple[str, ...]] = ("panic",)
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> panics"),)
-    heal_says: ClassVar[tuple[Says, ...]] = SWITCHED_ON
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> panics"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = SWITCHED_ON
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).panic()
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).power_off()
         cluster.power_on(self.node)
 
@@ -224,29 +224,29 @@ class Hang(NodeFault):
 
     name: ClassVar[str] = "hang"
     samples: ClassVar[tuple[str, ...]] = _ANY_MACHINE
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> hangs"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("<node> wakes up"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> wakes up"),)
 
     def costs(self, topology: Topology) -> Impact:
         return damage.machine_lost(topology, self.node)
 
-    def _watchdog(self, cluster: Site) -> float:
+    def _watchdog(self, cluster: ClusterHandle) -> float:
         """After how long (s) its watchdog resets it; 0: it has none, or one that does not fire."""
-        topology, dead = cluster.topology, cluster.faults.in_force("fence-watchdog-dead") if cluster.faults else ()
+        topology, dead = cluster.topology, cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else ()
         if SBD not in topology.fencing.devices or self.node not in topology.cluster_nodes or any(
                 self.node in one.fault.targets for one in dead):
             return 0.0
         return topology.fencing.sbd.watchdog_timeout
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).pause(self._watchdog(cluster))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        observed(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
         no_ticks(cluster, self.node, 0.6)
         return {"agent": "silent for 0.6 s"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         if machine.power() is Power.PAUSED:
             machine.resume()

@@ -1,12 +1,11 @@
-"""Parameters of faults, declared once, by their type::
+"""Types of fault parameters. A parameter is declared once, by its annotation::
 
     node: Node
     networks: Networks
-    seconds: Annotated[float, Seconds(1, 600), "after which it ends by itself"] = 20.0
+    seconds: Annotated[float, Seconds(1, 600), "duration of the load"] = 20.0
 
-The type reads what was written (a command line, a sentence, code), refuses what is out of its range, tells what it
-takes, and knows which things of a topology it names. A text beside it goes on where the type's own words end: "s that
-the boot takes longer, from 1 to 600".
+The type parses a value (from the command line, a step or code), checks its range, describes itself for help texts, and
+knows which objects of a topology the value names. An optional string says what the parameter means.
 """
 
 from __future__ import annotations
@@ -29,45 +28,53 @@ from fenceline.stacks.offers import daemons
 
 
 class ParameterType:
-    """What a parameter takes. ``said`` is how a sentence says it (a word of ``fenceline.steps.faults``); ``thing`` is
-    what of the topology it names, if it does."""
+    """The values that a parameter accepts.
 
-    said: ClassVar[str] = "quoted"
-    thing: Thing | None = None
+    Attributes:
+        placeholder_kind: How a step text writes the value (a KIND of ``fenceline.faults.step_text``).
+        entity: The kind of topology object that the value names, if any.
+    """
+
+    placeholder_kind: ClassVar[str] = "quoted"
+    entity: Entity | None = None
 
     @property
-    def what(self) -> str:
-        """What it takes, with its unit, in words."""
+    def description(self) -> str:
+        """A description of the accepted values, with their unit."""
         raise NotImplementedError
 
     @property
     def limits(self) -> str:
-        """From where to where, or how several are written; "" where there is nothing to say."""
+        """The range of values, or the syntax of a list; "" if there is neither."""
         return ""
 
-    def read(self, value: Any) -> Any:
-        """The parameter's value, of ``value`` as it was written; what this has returned it takes as well.
+    def parse(self, value: Any) -> Any:
+        """Parse and validate a value as a user writes it. A parsed value is accepted too.
 
         Raises:
-            ValueError: it takes no such value.
+            ValueError: If the value is not valid.
         """
         raise NotImplementedError
 
 
 @dataclass(frozen=True)
 class Number(ParameterType):
-    """A number of ``unit`` from ``low`` to ``high``; ``above`` the lowest, if that itself is none; ``signed``: as far
-    as that from zero to either side."""
+    """A number of ``unit`` between ``low`` and ``high``.
+
+    Attributes:
+        above: Whether ``low`` itself is excluded.
+        signed: Whether the range applies to the absolute value.
+    """
 
     low: float
     high: float
     unit: str = ""
     above: bool = False
     signed: bool = False
-    said: ClassVar[str] = "number"
+    placeholder_kind: ClassVar[str] = "number"
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         return self.unit or "a number"
 
     @property
@@ -75,47 +82,47 @@ class Number(ParameterType):
         if self.signed:
             return f"from {self.low:g} to {self.high:g} or from {-self.high:g} to {-self.low:g}"
         if math.isinf(self.high):
-            return f"above {self.low:g}" if self.above else f"from {self.low:g} on"
+            return f"above {self.low:g}" if self.above else f"at least {self.low:g}"
         return f"above {self.low:g} and at most {self.high:g}" if self.above else f"from {self.low:g} to {self.high:g}"
 
-    def _parse(self, value: Any) -> float:
+    def _to_float(self, value: Any) -> float:
         try:
             return float(value.removesuffix(self.unit) if isinstance(value, str) else value)
         except (TypeError, ValueError):
             raise ValueError(f"{value!r} is not a number") from None
 
-    def read(self, value: Any) -> float:
-        number = self._parse(value)
-        size = abs(number) if self.signed else number
-        # not a number (nan) is in no range
-        if not (self.low < size if self.above else self.low <= size) or not size <= self.high:
+    def parse(self, value: Any) -> float:
+        number = self._to_float(value)
+        magnitude = abs(number) if self.signed else number
+        # Written with "not", so that NaN is rejected.
+        if not (self.low < magnitude if self.above else self.low <= magnitude) or not magnitude <= self.high:
             raise ValueError(f"{' '.join(filter(None, (f'{number:g}', self.unit)))} is not {self.limits}")
         return number
 
 
 @dataclass(frozen=True)
 class Seconds(Number):
-    """Seconds, or a duration as one writes it: "500ms", "2min"."""
+    """A number of seconds, or a duration such as "500ms" or "2min"."""
 
     unit: str = "s"
-    said: ClassVar[str] = "s"
+    placeholder_kind: ClassVar[str] = "s"
 
     @property
-    def what(self) -> str:
-        return "s (or 500ms, 20s, 2min)"
+    def description(self) -> str:
+        return "seconds (or 500ms, 20s, 2min)"
 
-    def _parse(self, value: Any) -> float:
+    def _to_float(self, value: Any) -> float:
         if not self.signed:
             return parse_duration(value)
         negative = isinstance(value, (int, float)) and value < 0 or isinstance(value, str) and value[:1] == "-"
-        size = parse_duration(value[1:] if isinstance(value, str) and value[:1] in ("+", "-") else
+        magnitude = parse_duration(value[1:] if isinstance(value, str) and value[:1] in ("+", "-") else
                               -value if negative else value)
-        return -size if negative else size
+        return -magnitude if negative else magnitude
 
 
 @dataclass(frozen=True)
 class Percent(Number):
-    """A share in %, above 0."""
+    """A percentage above 0."""
 
     low: float = 0
     high: float = 100
@@ -125,22 +132,22 @@ class Percent(Number):
 
 @dataclass(frozen=True)
 class Count(Number):
-    """A whole number."""
+    """An integer."""
 
     low: float = -math.inf
     high: float = math.inf
-    said: ClassVar[str] = "count"
+    placeholder_kind: ClassVar[str] = "count"
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         return self.unit or "a whole number"
 
     @property
     def limits(self) -> str:
         return super().limits if math.isfinite(self.low) else ""
 
-    def read(self, value: Any) -> int:
-        number = super().read(value)
+    def parse(self, value: Any) -> int:
+        number = super().parse(value)
         if not float(number).is_integer():
             raise ValueError(f"{value} is not a whole number")
         return int(number)
@@ -150,94 +157,100 @@ class Count(Number):
 class Text(ParameterType):
     """One line of text."""
 
-    what: str = "a text"
+    description: str = "text"
 
-    def read(self, value: Any) -> str:
+    def parse(self, value: Any) -> str:
         return single_line(str(value))
 
 
 @dataclass(frozen=True)
 class Choice(ParameterType):
-    """One of a few words."""
+    """One of a fixed set of strings."""
 
-    words: tuple[str, ...]
+    choices: tuple[str, ...]
 
     @property
-    def what(self) -> str:
-        return f"one of {', '.join(self.words)}"
+    def description(self) -> str:
+        return f"one of {', '.join(self.choices)}"
 
-    def read(self, value: Any) -> str:
-        if value not in self.words:
-            raise ValueError(f"{value!r} is not {self.what}")
+    def parse(self, value: Any) -> str:
+        if value not in self.choices:
+            raise ValueError(f"{value!r} is not {self.description}")
         return value
 
 
 @dataclass(frozen=True)
-class Thing(ParameterType):
-    """A thing that a topology has: ``word`` is what it is called, ``there(topology)`` which there are."""
+class Entity(ParameterType):
+    """The name of an object in a topology, such as a node or a network.
 
-    word: str
-    there: Callable[[Topology], Iterable[str]]
+    Attributes:
+        noun: What such an object is called in messages.
+        names_in: Returns the names of all such objects in a topology.
+        text: The description for help texts, or a function that returns it.
+    """
+
+    noun: str
+    names_in: Callable[[Topology], Iterable[str]]
     text: str | Callable[[], str]
-    said: str = "quoted"
+    placeholder_kind: str = "quoted"
 
     @property
-    def thing(self) -> Thing:
+    def entity(self) -> Entity:
         return self
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         return self.text if isinstance(self.text, str) else self.text()
 
-    def read(self, value: Any) -> str:
+    def parse(self, value: Any) -> str:
         if not isinstance(value, str):
-            raise ValueError(f"{value!r} is not the name of a {self.word}")
+            raise ValueError(f"{value!r} is not the name of a {self.noun}")
         return value
 
 
 @dataclass(frozen=True)
-class Several(ParameterType):
-    """Several things of one kind, ``least`` or more, none of them twice; "*" for all, where a fault says so."""
+class NameList(ParameterType):
+    """A list of at least ``min_length`` distinct names. Some faults accept "*" for all."""
 
-    thing: Thing
-    least: int = 1
-
-    @property
-    def said(self) -> str:
-        return self.thing.said
+    entity: Entity
+    min_length: int = 1
 
     @property
-    def what(self) -> str:
-        return f"{self.thing.word}s"
+    def placeholder_kind(self) -> str:
+        return self.entity.placeholder_kind
+
+    @property
+    def description(self) -> str:
+        return f"{self.entity.noun}s"
 
     @property
     def limits(self) -> str:
         return "separated by commas"
 
-    def read(self, value: Any) -> tuple[str, ...]:
+    def parse(self, value: Any) -> tuple[str, ...]:
         if not isinstance(value, (str, list, tuple)):
-            raise ValueError(f"{value!r} are not names of {self.what}")
+            raise ValueError(f"{value!r} is not a list of {self.description}")
         names = tuple(part.strip() for part in value.split(",")) if isinstance(value, str) else _names(value)
-        if len(names) < self.least or not all(names):
+        if len(names) < self.min_length or not all(names):
             raise ValueError("name at least one")
         if len(set(names)) < len(names):
-            raise ValueError(f"{', '.join(names)} names one twice")
+            raise ValueError(f"{', '.join(names)} contains a name twice")
         return names
 
 
 @dataclass(frozen=True)
 class Groups(ParameterType):
-    """Groups of things of one kind."""
+    """Groups of names, written as ``a,b|c``."""
 
-    thing: Thing
+    entity: Entity
 
     @property
-    def what(self) -> str:
-        return f"groups of {self.thing.word}s: a,b|c"
+    def description(self) -> str:
+        return f"groups of {self.entity.noun}s, such as a,b|c"
 
-    def read(self, value: Any) -> tuple[tuple[str, ...], ...]:
+    def parse(self, value: Any) -> tuple[tuple[str, ...], ...]:
         if not isinstance(value, (str, list, tuple)):
-            raise ValueError(f"{value!r} are not {self.what}")
+            raise ValueError(f"{value!r} are not {self.description}")
         parts = value.split("|") if isinstance(value, str) else value
         return tuple(tuple(part.split(",")) if isinstance(part, str) else _names(part) for part in parts)
 
@@ -248,31 +261,31 @@ def _names(value: Any) -> tuple[str, ...]:
     return tuple(value)
 
 
-def _daemons() -> str:
+def _describe_daemons() -> str:
     return "one of " + "; ".join(f"{kind}: {', '.join(model.own_daemons)}" for kind, model in STACKS.items())
 
 
-def _disks(word: str) -> Callable[[Topology], Iterable[str]]:
-    """Those of the kind of storage whose disks a topology names by ``word``."""
-    return lambda topology: [disk.name for kind in kinds_in(topology) if kind.disk_word == word
+def _disk_lister(disk_key: str) -> Callable[[Topology], Iterable[str]]:
+    """Return a function that lists a topology's disks for the storage kind with the given key ("lun", "drbd")."""
+    return lambda topology: [disk.name for kind in kinds_in(topology) if kind.disk_word == disk_key
                              for disk in kind.disks(topology)]
 
 
-NODE = Thing("node", lambda topology: topology.nodes, "a node of the cluster", said="node")
-NETWORK = Thing("network", lambda topology: topology.networks, "a network of the topology", said="network")
-SERVICE = Thing("service", lambda topology: topology.services, "a service of the topology")
-DAEMON = Thing("daemon", daemons, _daemons)
-LUN = Thing("LUN", _disks("lun"), "a LUN of storage.iscsi")
-DRBD_RESOURCE = Thing("DRBD resource", _disks("drbd"), "a resource of storage.drbd")
-PINGED = Thing("machine", lambda topology: (CLIENT_NAME, *topology.nodes),
-               f"a machine that the stack pings, or {CLIENT_NAME}", said="bare")
+NODE = Entity("node", lambda topology: topology.nodes, "a node of the cluster", placeholder_kind="node")
+NETWORK = Entity("network", lambda topology: topology.networks, "a network of the topology", placeholder_kind="network")
+SERVICE = Entity("service", lambda topology: topology.services, "a service of the topology")
+DAEMON = Entity("daemon", daemons, _describe_daemons)
+LUN = Entity("LUN", _disk_lister("lun"), "a LUN of storage.iscsi")
+DRBD_RESOURCE = Entity("DRBD resource", _disk_lister("drbd"), "a resource of storage.drbd")
+PINGED = Entity("machine", lambda topology: (CLIENT_NAME, *topology.nodes),
+               f"a machine that the stack pings, or {CLIENT_NAME}", placeholder_kind="bare")
 
-UNIT = Thing("power distribution unit", lambda topology: topology.fencing.pdus, "a unit of fencing.pdus")
+UNIT = Entity("power distribution unit", lambda topology: topology.fencing.pdus, "a unit of fencing.pdus")
 
 Node = Annotated[str, NODE]
-Nodes = Annotated[tuple[str, ...], Several(NODE)]
+Nodes = Annotated[tuple[str, ...], NameList(NODE)]
 Network = Annotated[str, NETWORK]
-Networks = Annotated[tuple[str, ...], Several(NETWORK)]
+Networks = Annotated[tuple[str, ...], NameList(NETWORK)]
 Service = Annotated[str, SERVICE]
 Daemon = Annotated[str, DAEMON]
 Lun = Annotated[str, LUN]
@@ -282,37 +295,36 @@ Unit = Annotated[str, UNIT]
 
 
 @functools.cache
-def _declared(cls: type) -> dict[str, tuple[ParameterType, str]]:
-    found = {}
+def _declarations(cls: type) -> dict[str, tuple[ParameterType, str]]:
+    declarations = {}
     hints = typing.get_type_hints(cls, include_extras=True)
     for field in dataclasses.fields(cls):
-        said = getattr(hints[field.name], "__metadata__", ())
-        types = [one for one in said if isinstance(one, ParameterType)]
+        metadata = getattr(hints[field.name], "__metadata__", ())
+        types = [annotation for annotation in metadata if isinstance(annotation, ParameterType)]
         if not types:
-            raise TypeError(f"{cls.__name__}: the parameter {field.name!r} does not say what it takes: declare it with "
-                            "a type of fenceline.faults.parameters")
-        found[field.name] = types[-1], next((one for one in reversed(said) if isinstance(one, str)), "")
-    return found
+            raise TypeError(f"{cls.__name__}: the parameter {field.name!r} has no parameter type: declare it with a type of fenceline.faults.parameters")
+        declarations[field.name] = types[-1], next((annotation for annotation in reversed(metadata) if isinstance(annotation, str)), "")
+    return declarations
 
 
 def types_of(cls: type) -> dict[str, ParameterType]:
-    """The parameters of the fault class ``cls``, each with its type.
+    """Return the type of each parameter of a fault class, by name.
 
     Raises:
-        TypeError: one has none.
+        TypeError: If a parameter has no parameter type.
     """
-    return {name: declared[0] for name, declared in _declared(cls).items()}
+    return {name: declared[0] for name, declared in _declarations(cls).items()}
 
 
 def help_of(cls: type, name: str) -> str:
-    """What the parameter ``name`` of the fault class ``cls`` takes, and what for, in words."""
-    kind, words = _declared(cls)[name]
-    what = kind.what + (words if words[:1] in (",", ";", ":") else f" {words}" if words else "")
-    return f"{what}, {kind.limits}" if kind.limits else what
+    """Return the help text of a parameter: its meaning, if declared, and the values that it accepts."""
+    kind, meaning = _declarations(cls)[name]
+    accepted = f"{kind.description}, {kind.limits}" if kind.limits else kind.description
+    return f"{meaning}: {accepted}" if meaning else accepted
 
 
 def default_of(cls: type, name: str) -> str | None:
-    """The default of the parameter ``name`` of the fault class ``cls``, as one would write it; None: it has none."""
+    """Return the default of a parameter as a user would write it, or None if it has none."""
     default = next(field.default for field in dataclasses.fields(cls) if field.name == name)
     if default is dataclasses.MISSING:
         return None
@@ -321,16 +333,16 @@ def default_of(cls: type, name: str) -> str | None:
     return f"{default:g}" if isinstance(default, (int, float)) else str(default)
 
 
-def read(cls: type, written: Mapping[str, Any]) -> dict[str, Any]:
-    """The parameters of the fault class ``cls``, of what was ``written`` for them.
+def parse_parameters(cls: type, raw_values: Mapping[str, Any]) -> dict[str, Any]:
+    """Parse and validate the parameters of a fault class.
 
     Raises:
-        ValueError: one takes no such value; says which.
+        ValueError: If a value is not valid. The message names the parameter.
     """
-    types, found = types_of(cls), {}
-    for name, value in written.items():
+    types, parsed = types_of(cls), {}
+    for name, value in raw_values.items():
         try:
-            found[name] = types[name].read(value)
+            parsed[name] = types[name].parse(value)
         except ValueError as error:
             raise ValueError(f"{name}: {error}") from None
-    return found
+    return parsed

@@ -13,8 +13,8 @@ from fenceline.faults import shapes
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.bridge_rule import BridgeRule, table_of
 from fenceline.faults.parameters import NODE, Groups, Networks, Node, Percent
-from fenceline.faults.says import Says, Stage
-from fenceline.faults.shares import by_chance
+from fenceline.faults.step_text import StepText, StepContext
+from fenceline.faults.sampling_error import by_chance
 from fenceline.machines.frames import Watch
 from fenceline.model import damage, packetdamage
 from fenceline.model.addressing import address
@@ -22,7 +22,7 @@ from fenceline.model.cost import Impact
 from fenceline.model.shape import Line
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -66,7 +66,7 @@ class _LostLinks(BridgeRule, OnCluster):
         """How many of the links' frames are lost; all."""
         return 100.0
 
-    def _ports(self, cluster: Site) -> list[tuple[str, str, str]]:
+    def _ports(self, cluster: ClusterHandle) -> list[tuple[str, str, str]]:
         """(network, sender, receiver) of every lost link."""
         topology, found = cluster.topology, []
         for network in self.networks:
@@ -81,14 +81,14 @@ class _LostLinks(BridgeRule, OnCluster):
                 found.append((network, sender, receiver))
         return found
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.fabric.lose(self._table, self._ports(cluster), self._percent)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """Between machines that run, by what is lost. One that is off says nothing and hears nothing: that the rule is
         there when it boots is all there is to see."""
         off = sorted({node for port in self._ports(cluster) for node in port[1:] if not cluster.is_running(node)})
-        if off and not self._is_there(cluster):
+        if off and not self._has_rules(cluster):
             raise FaultError("not confirmed: the rule that drops the frames is not there")
         ports = [port for port in self._ports(cluster) if not set(port[1:]) & set(off)]
         if not ports:
@@ -114,7 +114,7 @@ class _LostLinks(BridgeRule, OnCluster):
         seen = {"links": len(ports), "frames_sent": sum(sent), "frames_heard": sum(heard)}
         return seen | {"silent": off} if off else seen
 
-    def _count(self, cluster: Site, ports: Sequence[tuple[str, str, str]], window: float,
+    def _count(self, cluster: ClusterHandle, ports: Sequence[tuple[str, str, str]], window: float,
                provoke: Callable[[], None] | None = None) -> tuple[list[int], list[int]]:
         """Frames that each sender sent to each receiver or to everybody within ``window`` s (a machine that it does not
         know yet it asks for by a broadcast), and those that came there."""
@@ -126,7 +126,7 @@ class _LostLinks(BridgeRule, OnCluster):
         counts = fabric.count_frames(watches, window, provoke)
         return counts[len(ports):], counts[:len(ports)]
 
-    def _call_out(self, cluster: Site, sender: str, receiver: str) -> None:
+    def _call_out(self, cluster: ClusterHandle, sender: str, receiver: str) -> None:
         """Makes ``sender`` send something to ``receiver`` for the next 2 s: a network may be idle."""
         line = "".join(f"echo fenceline >/dev/udp/{address(cluster.topology, receiver, network)}/9; "
                        for network in self.networks)  # port 9: discard
@@ -134,8 +134,8 @@ class _LostLinks(BridgeRule, OnCluster):
             ["bash", "-c", f"(for i in 1 2 3 4 5 6 7 8 9 10; do {line} sleep 0.2; done) </dev/null >/dev/null 2>&1 &"],
             within=10)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
-        if self._is_there(cluster):
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
             raise FaultError("the rule that drops the frames is still there")
         # a node may be booting, after having been fenced: it is heard as soon as it has
         deadline = Deadline(cluster.clock, cluster.boot_deadline)
@@ -154,24 +154,24 @@ class _LostLinks(BridgeRule, OnCluster):
                                            for network, sender, receiver in silent))
 
 
-def _one_and_the_others(stage: Stage, words: Mapping[str, Any]) -> shapes.Groups:
+def _one_and_the_others(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
     return shapes.isolate(stage.cluster.topology.cluster_nodes, words["node"])
 
 
-def _halves(stage: Stage, words: Mapping[str, Any]) -> shapes.Groups:
+def _halves(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
     return shapes.halves(stage.cluster.topology.cluster_nodes)
 
 
-def _everybody_alone(stage: Stage, words: Mapping[str, Any]) -> shapes.Groups:
+def _everybody_alone(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
     return tuple((node,) for node in stage.cluster.topology.cluster_nodes)
 
 
-def _two(stage: Stage, words: Mapping[str, Any]) -> shapes.Groups:
+def _two(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
     return (words["node"],), (words["other"],)
 
 
 #: What heals a network that is no longer whole, whatever its shape.
-MENDED = (Says("the partition is mended"),)
+MENDED = (StepText("the partition is mended"),)
 
 
 @fault
@@ -190,13 +190,13 @@ class Partition(_LostLinks):
         "groups={active}|{quorum-device} networks={management-net}",
         "groups={active}|{storage-host} networks={storage-net}",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the <networks> splits into <node:node> and the others", groups=_one_and_the_others),
-        Says("the <networks> splits into two halves", groups=_halves),
-        Says("the <networks> falls apart, every node alone", groups=_everybody_alone),
-        Says("<node:node> and <other:node> don't hear each other any more on the <networks>", groups=_two),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <networks> splits into <node:node> and the others", groups=_one_and_the_others),
+        StepText("the <networks> splits into two halves", groups=_halves),
+        StepText("the <networks> falls apart, every node alone", groups=_everybody_alone),
+        StepText("<node:node> and <other:node> don't hear each other any more on the <networks>", groups=_two),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = MENDED
+    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
 
     def __post_init__(self) -> None:
         shapes.groups(self.groups)
@@ -225,8 +225,8 @@ class OneWay(_LostLinks):
         "sender={active} receiver={storage-host} networks={storage-net}",
         "sender={active} receiver={real-server} networks={service-net}",
     )
-    says: ClassVar[tuple[Says, ...]] = (Says("<sender> is not heard by <receiver> any more on the <networks>"),)
-    heal_says: ClassVar[tuple[Says, ...]] = MENDED
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<sender> is not heard by <receiver> any more on the <networks>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
 
     def __post_init__(self) -> None:
         shapes.one_way(self.sender, self.receiver)
@@ -250,16 +250,16 @@ class LinkLoss(OneWay):
         "sender={active} receiver={standby} networks={heartbeat-nets} percent=20",
         "sender={active} receiver={standby} networks={heartbeat-nets} percent=80",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("<percent> % of the packets from <sender> to <receiver> on the <networks> are lost"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the packets from <sender> to <receiver> on the <networks> are lost"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = MENDED
+    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
 
     @property
     def _percent(self) -> float:
         return self.percent
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         ports, sent, heard = self._ports(cluster), 0, 0
         deadline = Deadline(cluster.clock, _SHARE_WITHIN)
         while sent * self.percent / 100 < _ENOUGH_LOST or sent < _ENOUGH_SENT:
@@ -292,8 +292,8 @@ class PartitionBridge(_LostLinks):
     networks: Networks
     name: ClassVar[str] = "partition-bridge"
     samples: ClassVar[tuple[str, ...]] = ("node={third} networks={heartbeat-nets}",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the <networks> splits into two halves that both hear <node>"),)
-    heal_says: ClassVar[tuple[Says, ...]] = MENDED
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the <networks> splits into two halves that both hear <node>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
 
     def links(self, topology: Topology) -> shapes.Links:
         return _possible(lambda: shapes.bridge(topology.cluster_nodes, self.node))
@@ -307,8 +307,8 @@ class PartitionRing(_LostLinks):
     networks: Networks
     name: ClassVar[str] = "partition-ring"
     samples: ClassVar[tuple[str, ...]] = ("networks={heartbeat-nets}",)
-    says: ClassVar[tuple[Says, ...]] = (Says("every node hears a majority of its own on the <networks>"),)
-    heal_says: ClassVar[tuple[Says, ...]] = MENDED
+    says: ClassVar[tuple[StepText, ...]] = (StepText("every node hears a majority of its own on the <networks>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
 
     def links(self, topology: Topology) -> shapes.Links:
         return _possible(lambda: shapes.ring(topology.cluster_nodes))

@@ -11,14 +11,14 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Unit
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.fencing import pdu, snmp
 from fenceline.model import damage
 from fenceline.model.addressing import harness_address, pdu_address
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -36,11 +36,11 @@ class PduDead(OnCluster):
     name: ClassVar[str] = "pdu-dead"
     needs: ClassVar[tuple[str, ...]] = ("PDU",)
     samples: ClassVar[tuple[str, ...]] = ("unit=pdu-a ?PDU",)
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the power distribution unit <unit> stops answering",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the power distribution unit <unit> stops answering",
              given="the power distribution unit <unit> does not answer"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the power distribution unit <unit> works again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the power distribution unit <unit> works again"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the power distribution unit {self.unit}")})
@@ -49,24 +49,24 @@ class PduDead(OnCluster):
         plugged = topology.fencing.pdus[self.unit].outlets.values() if self.unit in topology.fencing.pdus else ()
         return reduce(or_, (damage.device_out(topology, node, self.unit) for node in sorted(set(plugged))), Impact())
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.pdus.kill(self.unit, True)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if self._states(cluster) is not None:
             raise FaultError(f"not confirmed: {self.unit} still answers")
         return {"snmp": "no answer"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         cluster.pdus.kill(self.unit, False)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         states = self._states(cluster)
         if states is None:
             raise FaultError(f"{self.unit} does not answer")
         return {"outlets": states}
 
-    def _states(self, cluster: Site) -> dict[str, int] | None:
+    def _states(self, cluster: ClusterHandle) -> dict[str, int] | None:
         """The state of each outlet (1: on, 2: off), as a client of the unit is told; None where nobody answers."""
         found = {}
         topology = cluster.topology

@@ -12,18 +12,18 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.background import start_worker, stop_worker
-from fenceline.faults.base import fault, is_event, observed
-from fenceline.faults.claims import Claim, power
+from fenceline.faults.base import fault, is_event, wait_for_event
+from fenceline.faults.claims import Claim, power_claim
 from fenceline.faults.node import SWITCHED_ON, PowerOff, no_ticks, switch_on, wait_booted, wait_tick
 from fenceline.faults.parameters import Nodes, Seconds
-from fenceline.faults.says import Says, all_members
+from fenceline.faults.step_text import StepText, all_members
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.model.event import Event
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -40,13 +40,13 @@ class Reset(PowerOff):
     """The reset button of ``node`` is pressed: it boots at once, without having flushed anything."""
 
     name: ClassVar[str] = "reset"
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> is reset"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is reset"),)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).reset()
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        observed(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
         return {"agent_started_after_s": round(wait_booted(cluster, self.node, since_ns), 3)}
 
 
@@ -58,9 +58,9 @@ class SlowBoot(PowerOff):
 
     seconds: Annotated[float, Seconds(1, 600), "by which the boot takes longer"] = 30.0
     name: ClassVar[str] = "slow-boot"
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> is reset, and takes <seconds> longer to boot"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is reset, and takes <seconds> longer to boot"),)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         switched_on = threading.Event()
         waits_until: list[float] = []
@@ -83,14 +83,14 @@ class SlowBoot(PowerOff):
         cluster.log.listeners.append(listen)  # it says nothing any more once the worker has ended
         machine.reset()
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        observed(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
         took = wait_booted(cluster, self.node, since_ns, self.seconds)
         if took < self.seconds - 1:
             raise FaultError(f"not confirmed: {self.node} booted within {took:.1f} s")
         return {"agent_started_after_s": round(took, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         stop_worker(cluster, self)
         if cluster.machine(self.node).power() is Power.PAUSED:
             cluster.machine(self.node).resume()
@@ -110,11 +110,11 @@ class PowerOffSeveral:
         "nodes={real-server},{real-server-2}",
         "nodes={active},{storage-host}",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the power of all cluster nodes is cut at once", nodes=all_members),
-        Says("the power of the cluster nodes is cut one by one, <interval> apart", nodes=all_members),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the power of all cluster nodes is cut at once", nodes=all_members),
+        StepText("the power of the cluster nodes is cut one by one, <interval> apart", nodes=all_members),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the cluster nodes are switched on"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the cluster nodes are switched on"),)
 
     @property
     def targets(self) -> tuple[str, ...]:
@@ -124,18 +124,18 @@ class PowerOffSeveral:
         return reduce(or_, (damage.machine_lost(topology, node) for node in self.nodes))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(power(node) for node in self.nodes)
+        return frozenset(power_claim(node) for node in self.nodes)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         machines = [cluster.machine(node) for node in self.nodes]  # all are there, or none is cut
         for number, machine in enumerate(machines):
             if number:
                 cluster.clock.sleep(self.interval)
             machine.power_off()
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for node in self.nodes:
-            observed(cluster, is_event("power.off", node), 5, f"the end of {node}'s power", since_ns)
+            wait_for_event(cluster, is_event("power.off", node), 5, f"the end of {node}'s power", since_ns)
         # whoever was fenced for his silence and switched on again meanwhile speaks: that is no doubt of the cut
         silent = [node for node in self.nodes if cluster.machine(node).power() is Power.OFF]
         for node in silent:
@@ -144,11 +144,11 @@ class PowerOffSeveral:
                and is_event("power.off", why="power_off")(event)]
         return {"silent": silent, "from_first_to_last_s": round((max(cut) - min(cut)) / 1e9, 3) if cut else None}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         for node in self.nodes:
             switch_on(cluster, node)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"waited_s": {node: round(wait_tick(cluster, node, cluster.boot_deadline), 3) for node in self.nodes}}
 
 
@@ -158,19 +158,19 @@ class Shutdown(PowerOff):
     """``node`` is shut down cleanly: services stop in their order, then it switches itself off."""
 
     name: ClassVar[str] = "shutdown"
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> is shut down"),)
-    heal_says: ClassVar[tuple[Says, ...]] = SWITCHED_ON
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is shut down"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = SWITCHED_ON
 
     def costs(self, topology: Topology) -> Impact:
         return damage.machine_left(topology, self.node)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         # the node may hang up on us before it has answered
         with contextlib.suppress(MachineError):
             cluster.session(self.node).run("systemctl poweroff --no-block", within=20, check=False)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        took = observed(cluster, is_event("power.off", self.node), _SHUTDOWN, f"{self.node} to switch itself off",
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        took = wait_for_event(cluster, is_event("power.off", self.node), _SHUTDOWN, f"{self.node} to switch itself off",
                         since_ns)
         no_ticks(cluster, self.node)
         return {"off_after_s": round(took, 3)}
@@ -182,9 +182,9 @@ class Reboot(Shutdown):
     """``node`` is rebooted cleanly: shut down, and switched on again at once."""
 
     name: ClassVar[str] = "reboot"
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> is rebooted"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is rebooted"),)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence = super().confirm(cluster, since_ns)
         cluster.power_on(self.node)
         return {**evidence, "agent_started_after_s": round(wait_booted(cluster, self.node, since_ns), 3)}

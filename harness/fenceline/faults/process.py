@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.base import OnNode, fault
-from fenceline.faults.claims import Claim, inside
+from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import InGuest, reach, wait_back, wait_running, was_off
 from fenceline.faults.parameters import Daemon, Service
-from fenceline.faults.says import Says, who_serves
+from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Daemon, Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -32,11 +32,11 @@ _RESPAWNED = 30.0  # s until what starts a dead daemon again has done so twice
 @dataclass(frozen=True)
 class _Stopped(OnNode):
 
-    def _process(self, cluster: Site) -> str:
+    def _process(self, cluster: ClusterHandle) -> str:
         """The process' name."""
         raise NotImplementedError
 
-    def _signal(self, cluster: Site, name: str) -> None:
+    def _signal(self, cluster: ClusterHandle, name: str) -> None:
         """Sends the signal ``name`` to the processes.
 
         Raises:
@@ -44,26 +44,26 @@ class _Stopped(OnNode):
         """
         raise NotImplementedError
 
-    def _states(self, cluster: Site) -> str:
+    def _states(self, cluster: ClusterHandle) -> str:
         """The letters of /proc/PID/stat of every such process: "TT"."""
         raise NotImplementedError
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._signal(cluster, "SIGSTOP")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         states = self._states(cluster)
         if not states or set(states) != {"T"}:
             raise FaultError(f"not confirmed: the processes {self._process(cluster)} of {self.node} are in the states "
                              f"{states or 'none'}, not all stopped")
         return {"stopped_processes": len(states)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if reach(cluster, self.node):
             with contextlib.suppress(FaultError):  # it ended meanwhile, as it hung
                 self._signal(cluster, "SIGCONT")
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.machine(self.node).power() is not Power.ON:
             raise FaultError(f"{self.node} does not run")
         wait_back(cluster, self.node)
@@ -77,7 +77,7 @@ class _Stopped(OnNode):
         return {"states": seen[0]}
 
 
-def daemon_process(cluster: Site, daemon: str) -> str:
+def daemon_process(cluster: ClusterHandle, daemon: str) -> str:
     """The process of the cluster software's ``daemon``, as pgrep -x takes it.
 
     Raises:
@@ -90,13 +90,13 @@ def daemon_process(cluster: Site, daemon: str) -> str:
     return process
 
 
-def ages_of(cluster: Site, node: str, process: str) -> list[int]:
+def ages_of(cluster: ClusterHandle, node: str, process: str) -> list[int]:
     """For how long (s) each ``process`` of ``node`` has run."""
     return [int(age) for age in cluster.session(node).run(f"ps -o etimes= -C {process}", within=15,
                                                           check=False).out.split()]
 
 
-def service_daemon(cluster: Site, service: str) -> Daemon:
+def service_daemon(cluster: ClusterHandle, service: str) -> Daemon:
     """The daemon of ``service``.
 
     Raises:
@@ -108,7 +108,7 @@ def service_daemon(cluster: Site, service: str) -> Daemon:
     return settings.daemon
 
 
-def signal_service(cluster: Site, node: str, service: str, *signals: str) -> str:
+def signal_service(cluster: ClusterHandle, node: str, service: str, *signals: str) -> str:
     """Sends at most two ``signals``, one after the other, to the processes of ``service`` on ``node``, and to no others
     of their name; returns the letters of /proc/PID/stat of them all.
 
@@ -132,24 +132,24 @@ class DaemonStop(_Stopped):
     daemon: Daemon
     name: ClassVar[str] = "daemon-stop"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} daemon=corosync", "node={active} daemon=keepalived")
-    says: ClassVar[tuple[Says, ...]] = (Says("the daemon <daemon> hangs on <node>"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the daemon <daemon> goes on on <node>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the daemon <daemon> hangs on <node>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the daemon <daemon> goes on on <node>"),)
 
     def costs(self, topology: Topology) -> Impact:
         return damage.daemon_out(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside(f"the daemon {self.daemon}", self.node)})
+        return frozenset({guest_claim(f"the daemon {self.daemon}", self.node)})
 
-    def _process(self, cluster: Site) -> str:
+    def _process(self, cluster: ClusterHandle) -> str:
         return daemon_process(cluster, self.daemon)
 
-    def _signal(self, cluster: Site, name: str) -> None:
+    def _signal(self, cluster: ClusterHandle, name: str) -> None:
         process = self._process(cluster)
         if not cluster.session(self.node).run(["pkill", f"-{name}", "-x", process], within=15, check=False).ok:
             raise FaultError(f"{process} does not run on {self.node}")
 
-    def _states(self, cluster: Site) -> str:
+    def _states(self, cluster: ClusterHandle) -> str:
         out = cluster.session(self.node).run(
             f"for p in $(pgrep -x {self._process(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done",
             within=15, check=False).out
@@ -164,8 +164,8 @@ class DaemonRespawnLoop(InGuest):
     daemon: Daemon
     name: ClassVar[str] = "daemon-respawn-loop"
     samples: ClassVar[tuple[str, ...]] = ("node={active} daemon=pacemaker-controld",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the daemon <daemon> dies again and again on <node>"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the daemon <daemon> is left alone on <node>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the daemon <daemon> dies again and again on <node>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the daemon <daemon> is left alone on <node>"),)
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
 
     @property
@@ -176,15 +176,15 @@ class DaemonRespawnLoop(InGuest):
         return damage.daemon_out(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside(f"the daemon {self.daemon}", self.node)})
+        return frozenset({guest_claim(f"the daemon {self.daemon}", self.node)})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         process = daemon_process(cluster, self.daemon)
         self._run(cluster, f"[ ! -e {self._pid_file} ] || exit 3; pgrep -x {process} >/dev/null || exit 4; "
                   f"setsid sh -c 'echo $$ > {self._pid_file}; while :; do pkill -KILL -x {process}; sleep 0.5; done' "
                   "</dev/null >/dev/null 2>&1 &")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         process, seen = daemon_process(cluster, self.daemon), set()
 
         def has_died_thrice() -> bool:
@@ -199,16 +199,16 @@ class DaemonRespawnLoop(InGuest):
                      "fenced for it", FaultError)
         return {"pids_seen": len(seen), "node": "runs" if cluster.is_running(self.node) else "was fenced for it"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
         if wait_running(cluster, self.node):
             cluster.stack.start_daemon(self.node, self.daemon)  # not every one has somebody who does
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return (f"[ -e {self._pid_file} ] || exit 0; kill -KILL -- -$(cat {self._pid_file}) 2>/dev/null; "
                 f"rm -f {self._pid_file}")
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         process, ages = daemon_process(cluster, self.daemon), []
 
         def stays() -> bool:
@@ -227,26 +227,26 @@ class ServiceStop(_Stopped):
     name: ClassVar[str] = "service-stop"
     on_serving: ClassVar[bool | None] = True
     needs: ClassVar[tuple[str, ...]] = ("process {service} that a signal stops",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the process of <service> hangs", node=who_serves),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the process of <service> hangs", node=serving_node),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside(f"the daemon of {self.service}", self.node)})
+        return frozenset({guest_claim(f"the daemon of {self.service}", self.node)})
 
     def costs(self, topology: Topology) -> Impact:
         # a stop of what hangs may fail, and the node be fenced for that
         return damage.victim(topology, self.node) | Impact(disturbed=frozenset({self.service}))
 
-    def _process(self, cluster: Site) -> str:
+    def _process(self, cluster: ClusterHandle) -> str:
         daemon = service_daemon(cluster, self.service)
         if daemon.ended_by:
             raise FaultError(f"{self.service} is threads of the kernel, which no signal stops")
         return daemon.process_name
 
-    def _signal(self, cluster: Site, name: str) -> None:
+    def _signal(self, cluster: ClusterHandle, name: str) -> None:
         self._process(cluster)
         signal_service(cluster, self.node, self.service, name)
 
-    def _states(self, cluster: Site) -> str:
+    def _states(self, cluster: ClusterHandle) -> str:
         with contextlib.suppress(FaultError):
             return signal_service(cluster, self.node, self.service)
         return ""

@@ -12,14 +12,14 @@ from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
 from fenceline.faults.node import wait_running
 from fenceline.faults.parameters import Count, Pinged
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -43,16 +43,16 @@ def parse_device_votes(text: str) -> int | None:
     return int(match[1]) if match else None
 
 
-def _told(cluster: Site, node: str) -> str:
+def _told(cluster: ClusterHandle, node: str) -> str:
     # its exit status is 2 where there is no quorum
     return cluster.session(node).run(["corosync-quorumtool", "-s"], within=20, check=False).out
 
 
-def _members(cluster: Site) -> list[str]:
+def _members(cluster: ClusterHandle) -> list[str]:
     return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)]
 
 
-def _wait_all(cluster: Site, parse: Any, wanted: Any, what: str) -> dict[str, Any]:
+def _wait_all(cluster: ClusterHandle, parse: Any, wanted: Any, what: str) -> dict[str, Any]:
     """What ``parse`` makes of every running member's words, once it is ``wanted`` of all.
 
     Raises:
@@ -77,13 +77,13 @@ class QuorumDeviceStop(OnCluster):
 
     name: ClassVar[str] = "quorum-device-stop"
     needs: ClassVar[tuple[str, ...]] = ("quorum device",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the quorum device stops"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the quorum device is started again"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the quorum device stops"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the quorum device is started again"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the quorum device", getattr(topology.stack.quorum, "device", None))})
 
-    def _systemctl(self, cluster: Site, action: str) -> None:
+    def _systemctl(self, cluster: ClusterHandle, action: str) -> None:
         device = getattr(cluster.topology.stack.quorum, "device", None)
         if device is None:
             raise FaultError(f"{cluster.topology.name} has no quorum device")
@@ -93,17 +93,17 @@ class QuorumDeviceStop(OnCluster):
     def costs(self, topology: Topology) -> Impact:
         return Impact(quorum_device=True)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._systemctl(cluster, "stop")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return {"device_votes": _wait_all(cluster, parse_device_votes, lambda votes: votes == 0,
                                           "every member to miss the quorum device's vote")}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         self._systemctl(cluster, "start")
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"device_votes": _wait_all(cluster, parse_device_votes, bool,
                                           "every member to have the quorum device's vote again")}
 
@@ -119,35 +119,35 @@ class ExpectedVotes(OnCluster):
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("votes=5",)
     needs: ClassVar[tuple[str, ...]] = ("quorum",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the cluster is told to expect <votes> votes"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the cluster is told the right number of votes"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the cluster is told to expect <votes> votes"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the cluster is told the right number of votes"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the expected votes")})
 
-    def _set(self, cluster: Site, votes: int) -> None:
+    def _set(self, cluster: ClusterHandle, votes: int) -> None:
         members = _members(cluster)
         if not cluster.topology.stack.on_corosync or not members:
             raise FaultError(f"{cluster.topology.name} has no corosync that counts votes")
         cluster.session(members[0]).run(["corosync-quorumtool", "-e", str(votes)], within=20)
 
-    def _own(self, cluster: Site) -> int:
+    def _own(self, cluster: ClusterHandle) -> int:
         return cluster.topology.expected_votes
 
     def costs(self, topology: Topology) -> Impact:
         return Impact(votes=self.votes)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._set(cluster, self.votes)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return {"expected_votes": _wait_all(cluster, parse_expected, lambda votes: votes == self.votes,
                                             f"every member to expect {self.votes} votes")}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         self._set(cluster, self._own(cluster))
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         wanted = self._own(cluster)
         return {"expected_votes": _wait_all(cluster, parse_expected, lambda votes: votes == wanted,
                                             f"every member to expect {wanted} votes again")}
@@ -161,7 +161,7 @@ class PingLost(BridgeRule):
     pinged: Pinged
     name: ClassVar[str] = "ping-lost"
     samples: ClassVar[tuple[str, ...]] = ("pinged=client ?ping",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the ping node <pinged> answers no ping"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the ping node <pinged> answers no ping"),)
 
     @property
     def targets(self) -> tuple[str, ...]:
@@ -171,7 +171,7 @@ class PingLost(BridgeRule):
     def _table(self) -> str:
         return f"fl_ping_{self.pinged.replace('-', '_')}"
 
-    def _address(self, cluster: Site) -> str:
+    def _address(self, cluster: ClusterHandle) -> str:
         topology = cluster.topology
         found = ping_address(topology, self.pinged) if self.pinged in (CLIENT_NAME, *topology.nodes) else None
         if found is None:
@@ -187,10 +187,10 @@ class PingLost(BridgeRule):
         """For how long (s) it costs nothing."""
         return topology.stack.unpinged_s
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.fabric.drop(self._table, [Drop(Packets("ping", to=self._address(cluster)))])
 
-    def _answered(self, cluster: Site) -> dict[str, int]:
+    def _answered(self, cluster: ClusterHandle) -> dict[str, int]:
         """How many of four pings each running member got an answer to."""
         command = ping_command(self._address(cluster), 4, 0.2)
         found = {}
@@ -201,14 +201,14 @@ class PingLost(BridgeRule):
                 raise FaultError(f"{node} can't ping: {error}") from error
         return found
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         found = self._answered(cluster)
         if any(found.values()) or not found:
             raise FaultError(f"not confirmed: {self.pinged} still answers pings: {found}")
         return {"answers_to_4_pings": found}
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
-        if self._is_there(cluster):
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
             raise FaultError(f"the rule that drops the pings of {self.pinged} is still there")
         found = self._answered(cluster)
         if not all(found.values()):

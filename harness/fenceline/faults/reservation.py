@@ -12,12 +12,12 @@ from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.disk import lun_number
 from fenceline.faults.parameters import Lun
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model.cost import Impact
 from fenceline.storage.iscsi.target import disk_path
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -67,7 +67,7 @@ class _Reservation(OnCluster):
         # members are registered, and write: what is lost with it is what keeps others off
         return Impact()
 
-    def _members(self, cluster: Site) -> dict[str, int]:
+    def _members(self, cluster: ClusterHandle) -> dict[str, int]:
         """The members that run, with the key of each."""
         lun_number(cluster, self.lun)  # or its error
         found = {node: number for number, node in enumerate(cluster.topology.cluster_nodes, 1)
@@ -76,7 +76,7 @@ class _Reservation(OnCluster):
             raise FaultError("no member runs that could speak with the target")
         return found
 
-    def _sg(self, cluster: Site, node: str, words: str) -> str:
+    def _sg(self, cluster: ClusterHandle, node: str, words: str) -> str:
         """What sg_persist answers. A target first tells a node that others changed something ("Unit attention"), and
         only then obeys; and LIO registers a key and says "Device not ready": what became of it is read back."""
         session = cluster.session(node)
@@ -89,7 +89,7 @@ class _Reservation(OnCluster):
             raise FaultError(f"{node}: sg_persist {words}: {(done.err or done.out).strip()[-200:]}")
         return done.out
 
-    def _told(self, cluster: Site, node: str) -> tuple[frozenset[int], int | None]:
+    def _told(self, cluster: ClusterHandle, node: str) -> tuple[frozenset[int], int | None]:
         """The registered keys and the holder's, as the target tells ``node``."""
         try:
             return (parse_keys(self._sg(cluster, node, "--in --read-keys")),
@@ -97,14 +97,14 @@ class _Reservation(OnCluster):
         except ValueError as error:
             raise FaultError(f"{node}: {error}") from error
 
-    def _reserve(self, cluster: Site) -> None:
+    def _reserve(self, cluster: ClusterHandle) -> None:
         members = self._members(cluster)
         for node, key in members.items():
             self._sg(cluster, node, f"--out --register-ignore --param-sark={key:#x}")
         holder, key = next(iter(members.items()))
         self._sg(cluster, holder, f"--out --reserve --param-rk={key:#x} --prout-type={_TYPE}")
 
-    def _clear(self, cluster: Site) -> bool:
+    def _clear(self, cluster: ClusterHandle) -> bool:
         """Clears all; returns whether there was anything."""
         for node, key in self._members(cluster).items():
             if key in self._told(cluster, node)[0]:
@@ -112,14 +112,14 @@ class _Reservation(OnCluster):
                 return True
         return False
 
-    def _is_reserved(self, cluster: Site) -> dict[str, Any]:
+    def _is_reserved(self, cluster: ClusterHandle) -> dict[str, Any]:
         members = self._members(cluster)
         keys, holder = self._told(cluster, list(members)[-1])  # not by the one that reserved it, where there is another
         if not set(members.values()) <= keys or holder not in members.values():
             raise FaultError(f"{self.lun} is not reserved for all members: registered {sorted(keys)}, held by {holder}")
         return {"registered": sorted(keys), "holder": holder}
 
-    def _is_free(self, cluster: Site) -> dict[str, Any]:
+    def _is_free(self, cluster: ClusterHandle) -> dict[str, Any]:
         keys, holder = self._told(cluster, list(self._members(cluster))[-1])
         if keys or holder is not None:
             raise FaultError(f"{self.lun} is still reserved: registered {sorted(keys)}, held by {holder}")
@@ -135,21 +135,21 @@ class LunReserved(_Reservation):
     name: ClassVar[str] = "lun-reserved"
     # never drawn: no fault: it is what the loss of a reservation needs first
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (Says(given="the LUN <lun> is reserved for the cluster nodes"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText(given="the LUN <lun> is reserved for the cluster nodes"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the reservation of {self.lun}")})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._reserve(cluster)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return self._is_reserved(cluster)
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         self._clear(cluster)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._is_free(cluster)
 
 
@@ -161,25 +161,25 @@ class ReservationLost(_Reservation):
     name: ClassVar[str] = "reservation-lost"
     # never drawn: where the reservation is all that keeps others off, nothing of the cluster's can be in its place
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (Says("the target loses the reservation of the LUN <lun>"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the LUN <lun> is reserved again"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the target loses the reservation of the LUN <lun>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the LUN <lun> is reserved again"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the loss of the reservation of {self.lun}")})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         if not self._clear(cluster):
             raise FaultError(f"{self.lun} is not reserved by anybody: there is nothing to lose")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return self._is_free(cluster)
 
-    def _was_reserved(self, cluster: Site) -> bool:
-        return any(active.fault.lun == self.lun for active in cluster.faults.in_force(LunReserved.name))
+    def _was_reserved(self, cluster: ClusterHandle) -> bool:
+        return any(active.fault.lun == self.lun for active in cluster.faults.active_by_name(LunReserved.name))
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if self._was_reserved(cluster):
             self._reserve(cluster)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return self._is_reserved(cluster) if self._was_reserved(cluster) else self._is_free(cluster)

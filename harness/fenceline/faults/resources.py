@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import EndsByItself, fault
+from fenceline.faults.base import TimeLimited, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.node import InGuest, reach, wait_running, wait_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -39,17 +39,17 @@ class _Load(InGuest):
     def _pid_file(self) -> str:
         return f"/run/fenceline-{self.name}.pid"
 
-    def _start(self, cluster: Site, arguments: str) -> None:
+    def _start(self, cluster: ClusterHandle, arguments: str) -> None:
         self._run(cluster, f"[ ! -e {self._pid_file} ] || exit 3; "
                   f"setsid sh -c 'echo $$ > {self._pid_file}; exec stress-ng --quiet {arguments}' "
                   "</dev/null >/dev/null 2>&1 &")
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return (f"[ -e {self._pid_file} ] || exit 0; g=$(cat {self._pid_file}); kill -KILL -- -$g 2>/dev/null; "
                 f"for i in 1 2 3 4 5 6 7 8 9; do pgrep -g $g >/dev/null || break; sleep 0.2; done; "
                 f"rm -f {self._pid_file}")
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         out = cluster.session(self.node).run(["pgrep", "-c", "stress-ng"], within=20, check=False).out.strip()
         if out != "0":
             raise FaultError(f"{out} processes of stress-ng are left on {self.node}")
@@ -58,20 +58,20 @@ class _Load(InGuest):
 
 @fault
 @dataclass(frozen=True)
-class MemoryPressure(EndsByItself, _Load):
+class MemoryPressure(TimeLimited, _Load):
     """``percent`` of the memory of ``node`` is taken, and touched again and again; too much calls the OOM killer."""
 
     percent: Annotated[float, Percent(), "of the machine's memory"] = 80.0
     seconds: Annotated[float, _LASTING, _ENDS] = 60.0
     name: ClassVar[str] = "memory-pressure"
     samples: ClassVar[tuple[str, ...]] = ("node={active} percent=30", "node={active} percent=80")
-    says: ClassVar[tuple[Says, ...]] = (Says("<percent> % of the memory of <node> is taken for <seconds>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the memory of <node> is taken for <seconds>"),)
 
     def costs(self, topology: Topology) -> Impact:
         # with what the machine itself needs the rest does not go in
         return damage.victim(topology, self.node) if self.percent > _FITS else Impact()
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         total = int(self._run(cluster, "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
                               "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo"))
         # written to at once: what is only read are pages of zeros, each a mapping of its own for UML's host, which ends
@@ -79,7 +79,7 @@ class MemoryPressure(EndsByItself, _Load):
         self._start(cluster, f"--vm 1 --vm-keep --vm-populate --vm-bytes {total * self.percent / 100:.0f}k "
                     f"--timeout {self.seconds:.0f}s")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         seen = {}
 
         def is_taken() -> bool:
@@ -102,22 +102,22 @@ class MemoryPressure(EndsByItself, _Load):
 
 @fault
 @dataclass(frozen=True)
-class IoLoad(EndsByItself, _Load):
+class IoLoad(TimeLimited, _Load):
     """``workers`` processes write to the disk of ``node`` and flush all the time."""
 
     workers: Annotated[int, Count(1, 32, "processes")] = 2
     seconds: Annotated[float, _LASTING, _ENDS] = 60.0
     name: ClassVar[str] = "io-load"
-    says: ClassVar[tuple[Says, ...]] = (Says("the disk of <node> is kept busy for <seconds>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <node> is kept busy for <seconds>"),)
 
     def costs(self, topology: Topology) -> Impact:
         return damage.victim(topology, self.node)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._start(cluster, f"--hdd {self.workers} --hdd-bytes 64m --hdd-opts fsync --temp-path /var/tmp "
                     f"--timeout {self.seconds:.0f}s")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # sectors written (field 10 of /proc/diskstats) of the root disk, twice, 1 s apart
         out = self._run(cluster, "r='$2 ~ /^[0-9]+$/ && ($3 == \"ubda\" || $3 == \"vda\") {print $10}'; "
                         "awk \"$r\" /proc/diskstats; sleep 1; awk \"$r\" /proc/diskstats")
@@ -135,7 +135,7 @@ class DiskFull(InGuest):
     disk: Annotated[str, Choice(("logs", "service"))] = "logs"
     name: ClassVar[str] = "disk-full"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} disk=logs", "node={active} disk=service ?filesystem")
-    says: ClassVar[tuple[Says, ...]] = (Says("the <disk:log=logs|service> disk of <node> is full"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the <disk:log=logs|service> disk of <node> is full"),)
 
     def costs(self, topology: Topology) -> Impact:
         if self.disk == "logs":
@@ -147,7 +147,7 @@ class DiskFull(InGuest):
         return frozenset({Claim(f"the disk of the logs of {self.node}" if self.disk == "logs"
                                 else "the file systems of the services")})
 
-    def _folders(self, cluster: Site) -> list[str]:
+    def _folders(self, cluster: ClusterHandle) -> list[str]:
         if self.disk == "logs":
             return [_LOGS]
         found = [service.filesystem.mountpoint for service in cluster.topology.services.values() if service.filesystem]
@@ -155,7 +155,7 @@ class DiskFull(InGuest):
             raise FaultError(f"no service with a file system in {cluster.topology.name}")
         return found
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         for folder in self._folders(cluster):
             # a mountpoint without its file system is the root disk
             check = "" if self.disk == "logs" else f"mountpoint -q {shlex.quote(folder)} || exit 9; "
@@ -165,7 +165,7 @@ class DiskFull(InGuest):
             if not done.ok:
                 raise FaultError(f"{folder} is not mounted on {self.node}")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for folder in self._folders(cluster):
             probe = f"{folder}/{_FILLER}-probe"
             done = cluster.session(self.node).run(
@@ -174,7 +174,7 @@ class DiskFull(InGuest):
                 raise FaultError(f"not confirmed: {self.node} still writes to {folder}: {done.err.strip()}")
         return {"write": "no space left on device"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
         # the service's file system may have moved on, with its filler
         for node in cluster.topology.cluster_nodes:
@@ -182,10 +182,10 @@ class DiskFull(InGuest):
                 with contextlib.suppress(FencelineError):  # confirm_healed has the last word
                     cluster.session(node).run(self._undo(cluster), within=20)
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return "rm -f " + " ".join(shlex.quote(f"{folder}/{_FILLER}") for folder in self._folders(cluster))
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         nodes = [self.node] if self.disk == "logs" else cluster.topology.cluster_nodes
         for node in nodes:
             if wait_running(cluster, node):
@@ -197,25 +197,25 @@ class DiskFull(InGuest):
 
 @fault
 @dataclass(frozen=True)
-class ProcessExhaustion(EndsByItself, InGuest):
+class ProcessExhaustion(TimeLimited, InGuest):
     """No process or thread can be started on ``node`` for ``seconds``: not by root either."""
 
     seconds: Annotated[float, _LASTING, _ENDS] = 20.0
     name: ClassVar[str] = "process-exhaustion"
-    says: ClassVar[tuple[Says, ...]] = (Says("no process can be started on <node> for <seconds>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("no process can be started on <node> for <seconds>"),)
     holds: ClassVar[str] = "the table of processes"
 
     def costs(self, topology: Topology) -> Impact:
         return damage.exhausted(topology, self.node)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         # what ends it is started before it begins: afterwards nothing can be. 20 is the least the kernel takes
         self._run(cluster, "f=/proc/sys/kernel/threads-max; cat $f > /run/fenceline-threads; "
                   f"setsid bash -c 'read old < /run/fenceline-threads; exec 3<> <(:); read -t 0.5 -u 3; "
                   f"echo 20 > /proc/sys/kernel/threads-max; read -t {self.seconds:g} -u 3; "
                   "echo $old > /proc/sys/kernel/threads-max' </dev/null >/dev/null 2>&1 &")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         def is_refused() -> bool:
             try:
                 return not cluster.session(self.node).run("/bin/true", within=3, check=False).ok
@@ -225,10 +225,10 @@ class ProcessExhaustion(EndsByItself, InGuest):
         waited = wait_tick(cluster, self.node, 2)  # it runs, all the same
         return {"ssh": "no new process", "tick_after_s": round(waited, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         reach(cluster, self.node, self.seconds)  # nothing can get in before it ends by itself
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         limit = int(self._run(cluster, "cat /proc/sys/kernel/threads-max"))
         if limit <= 20:
             raise FaultError(f"{self.node} may still have {limit} threads only")
@@ -241,13 +241,13 @@ class FileExhaustion(InGuest):
     """No file can be opened on ``node`` by anybody but root: the system's table of them is full."""
 
     name: ClassVar[str] = "file-exhaustion"
-    says: ClassVar[tuple[Says, ...]] = (Says("no file can be opened on <node>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("no file can be opened on <node>"),)
     holds: ClassVar[str] = "the table of open files"
 
     def costs(self, topology: Topology) -> Impact:
         return damage.exhausted(topology, self.node)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._run(cluster, "f=/proc/sys/fs/file-max; [ -e /run/fenceline-files ] || cat $f > /run/fenceline-files; "
                   "echo 1 > $f")
 
@@ -255,17 +255,17 @@ class FileExhaustion(InGuest):
     _FULL: ClassVar[tuple[str, ...]] = ("Too many open files", "Error 23")
     _PROBE: ClassVar[str] = "setpriv --reuid=65534 --clear-groups sh -c 'exec < /etc/hostname'"
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         done = cluster.session(self.node).run(self._PROBE, within=20, check=False)
         if done.ok or not any(words in done.err + done.out for words in self._FULL):
             raise FaultError(f"not confirmed: nobody's open of a file on {self.node} gave {done.status}: "
                              f"{done.err.strip()}")
         return {"open": "too many open files in system"}
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return "[ ! -e /run/fenceline-files ] || cat /run/fenceline-files > /proc/sys/fs/file-max"
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         done = cluster.session(self.node).run(self._PROBE, within=20, check=False)
         if not done.ok:
             raise FaultError(f"nobody can open a file on {self.node}: {done.err.strip()}")

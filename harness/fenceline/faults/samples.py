@@ -1,4 +1,8 @@
-"""Parameters by which a fault is shown or drawn: a sample names roles, and a cast says who plays them in a topology."""
+"""Samples: example parameters of faults, for the impact reference and for chaos campaigns.
+
+A sample such as ``node={active} networks={heartbeat-nets}`` names roles in braces, so it fits any topology. It may end
+with ``?`` and a further requirement on the topology. A ``RoleMap`` replaces the roles with names.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fenceline.faults.base import make_fault
-from fenceline.faults.fitting import misfit
+from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import (
     DRBD_RESOURCE,
     LUN,
@@ -16,7 +20,7 @@ from fenceline.faults.parameters import (
     SERVICE,
     Groups,
     ParameterType,
-    Several,
+    NameList,
     default_of,
     types_of,
 )
@@ -29,105 +33,115 @@ _ORDINALS = ("active", "standby", "third", "fourth")
 
 
 @dataclass(frozen=True)
-class Cast:
-    """Who plays which role in a topology: ``order`` are the nodes that can serve ``about``, the active one first; by
-    default its first service, and the nodes in the order in which that prefers them."""
+class RoleMap:
+    """The names that the roles in a sample have in one topology.
+
+    Attributes:
+        node_order: The nodes that can run the service, the active one first. The default is the service's order of
+            preference.
+        chosen_service: The service. The default is the first one in the topology.
+    """
 
     topology: Topology
-    order: tuple[str, ...] = ()
-    about: str = ""
+    node_order: tuple[str, ...] = ()
+    chosen_service: str = ""
 
     @property
     def nodes(self) -> dict[str, str]:
-        """Every machine by its role."""
-        found = dict(zip(_ORDINALS, self.order or self.topology.preferred_nodes(self.service), strict=False))
-        others = {"storage": "storage-host", "quorum-device": "quorum-device", "real-server": "real-server",
+        """The name of each machine, by role."""
+        nodes = dict(zip(_ORDINALS, self.node_order or self.topology.preferred_nodes(self.service), strict=False))
+        sample_roles = {"storage": "storage-host", "quorum-device": "quorum-device", "real-server": "real-server",
                   "client": "client"}
-        for role, word in others.items():
+        for role, sample_role in sample_roles.items():
             for number, node in enumerate(self.topology.nodes_with(role), 1):
-                found[word if number == 1 else f"{word}-{number}"] = node
-        return found
+                nodes[sample_role if number == 1 else f"{sample_role}-{number}"] = node
+        return nodes
 
     @property
     def service(self) -> str:
-        """The service that the sample is about."""
-        return self.about or next(iter(self.topology.services))
+        """The service that ``{service}`` stands for."""
+        return self.chosen_service or next(iter(self.topology.services))
 
-    def words(self) -> dict[str, str]:
-        """What stands for what in a sample's parameters."""
-        topology, found = self.topology, dict(self.nodes)
-        found["service"] = self.service
+    def names(self) -> dict[str, str]:
+        """Return the name for each role: nodes, networks, the service and disks."""
+        topology, names_by_role = self.topology, dict(self.nodes)
+        names_by_role["service"] = self.service
         for role in ("heartbeat", "service", "storage", "management"):
             names = topology.networks_with(role)
             if names:
-                found[f"{role}-net"] = names[0]
-                found[f"{role}-nets"] = ",".join(names)
-        found |= {kind.disk_word: kind.disks(topology)[0].name for kind in kinds_in(topology)}
+                names_by_role[f"{role}-net"] = names[0]
+                names_by_role[f"{role}-nets"] = ",".join(names)
+        names_by_role |= {kind.disk_word: kind.disks(topology)[0].name for kind in kinds_in(topology)}
         sbd = topology.fencing.sbd
         if sbd and sbd.luns:
-            found["pills"] = sbd.luns[0]
-        return found
+            names_by_role["pills"] = sbd.luns[0]
+        return names_by_role
 
-    def read(self, text: str) -> str:
-        """``text`` with the names of this topology in place of roles: "{active}"."""
-        words = self.words()
-        return re.sub(r"\{([a-z0-9-]+)\}", lambda match: words[match[1]], text)
+    def with_names(self, text: str) -> str:
+        """Replace roles such as "{active}" with the topology's names.
 
-    def written(self, text: str) -> str:
-        """``text`` with roles in place of this topology's names."""
+        Raises:
+            KeyError: If the topology has no such role.
+        """
+        names = self.names()
+        return re.sub(r"\{([a-z0-9-]+)\}", lambda match: names[match[1]], text)
+
+    def with_roles(self, text: str) -> str:
+        """Replace the topology's node names with their roles."""
         for role, name in self.nodes.items():
             text = re.sub(rf"(?<![\w-]){re.escape(name)}(?![\w-])", f"<{role}>", text)
         return text.replace("<", "").replace(">", "")
 
 
-def _standing_for(kind: ParameterType) -> str:
-    """What a sample gives for a parameter that must be given, but for nodes: roles in braces."""
+def _default_sample_value(kind: ParameterType) -> str:
+    """Return the default sample value for a required parameter that is not a single node."""
     roles = {NETWORK: "{heartbeat-net}", SERVICE: "{service}", LUN: "{lun}", DRBD_RESOURCE: "{drbd}"}
     if isinstance(kind, Groups):
         return "{active}|{standby}"
-    if isinstance(kind, Several):
-        return {NODE: "{active},{standby}", NETWORK: "{heartbeat-nets}"}[kind.thing]
+    if isinstance(kind, NameList):
+        return {NODE: "{active},{standby}", NETWORK: "{heartbeat-nets}"}[kind.entity]
     return roles[kind]
 
 
 def samples(cls: type) -> tuple[str, ...]:
-    """Parameters by which it is shown what the fault class ``cls`` costs, names of the topology as roles in braces, and
-    after "?" what else they need of it: those that the class says as its ``samples``, or one with what must be
-    given, the first node active, the second one standby."""
+    """Return the samples of a fault class.
+
+    If the class declares no ``samples``, return one sample with the required parameters. Its first node is the active
+    node and its second is the standby.
+    """
     if "samples" in vars(cls):
         return cls.samples
     nodes = iter(("{active}", "{standby}"))
-    needed = {name: kind for name, kind in types_of(cls).items() if default_of(cls, name) is None}
-    return (" ".join(f"{name}={next(nodes) if kind is NODE else _standing_for(kind)}"
-                     for name, kind in needed.items()),)
+    required = {name: kind for name, kind in types_of(cls).items() if default_of(cls, name) is None}
+    return (" ".join(f"{name}={next(nodes) if kind is NODE else _default_sample_value(kind)}"
+                     for name, kind in required.items()),)
 
 
-def _offered(cast: Cast, need: str) -> bool:
-    topology, service = cast.topology, cast.topology.services[cast.service]
+def _is_offered(role_map: RoleMap, need: str) -> bool:
+    topology, service = role_map.topology, role_map.topology.services[role_map.service]
     daemon, quorum, members = service.daemon, topology.stack.quorum, len(topology.cluster_nodes)
-    own = {
+    sample_conditions = {
         **{name: daemon is not None and daemon.name == name for name in DAEMON_KINDS}, "process": daemon is not None,
         "filesystem": service.filesystem is not None, "address": service.vip is not None,
         "three votes": members > 2 and quorum.without_quorum != "ignore",
         "ping": bool(getattr(topology.stack, "pinged", ())),
     }
-    return own[need] if need in own else lacking(topology, [need]) is None
+    return sample_conditions[need] if need in sample_conditions else lacking(topology, [need]) is None
 
 
-def made(cast: Cast, name: str, sample: str) -> Any | None:
-    """The fault ``name`` with ``sample``'s parameters; None where the topology has not what it needs."""
+def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:
+    """Create the named fault from a sample, or return None if the topology does not support it."""
     text, _, need = sample.partition("?")
-    if need and not _offered(cast, need):
+    if need and not _is_offered(role_map, need):
         return None
     try:
-        words = cast.read(text).split()
+        assignments = role_map.with_names(text).split()
     except KeyError:
         return None
-    fault = make_fault(name, **dict(word.split("=", 1) for word in words))
-    return fault if misfit(fault, cast.topology) is None else None
+    fault = make_fault(name, **dict(assignment.split("=", 1) for assignment in assignments))
+    return fault if incompatibility(fault, role_map.topology) is None else None
 
 
-def drawn(cls: type) -> tuple[str, ...]:
-    """The samples by which chaos draws the fault class ``cls``: those that it says as ``drawn``, else its
-    ``samples``."""
+def chaos_samples(cls: type) -> tuple[str, ...]:
+    """Return the samples that chaos campaigns use for a fault class: its ``chaos_samples``, or else all its samples."""
     return cls.drawn if "drawn" in vars(cls) else samples(cls)

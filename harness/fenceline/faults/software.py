@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import ClusterError, FaultError, MachineError, CommandIgnored
 from fenceline.faults.base import OnCluster, OnNode, fault
-from fenceline.faults.claims import Claim, inside
+from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import reach, start_component, switch_on, was_off
 from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
-from fenceline.faults.says import Says, all_members, only_node
+from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.stacks.offers import components
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -49,17 +49,17 @@ class _Software:
         return reduce(or_, (damage.machine_left(topology, node) for node in self.targets))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset(inside("the cluster software", node) for node in self.targets or topology.cluster_nodes)
+        return frozenset(guest_claim("the cluster software", node) for node in self.targets or topology.cluster_nodes)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_stopped(cluster, self.targets, since_ns)
         fenced = [node for node in self.targets if was_off(cluster, node, since_ns)]
         return {"stopped": list(self.targets)} | ({"fenced_for_it": fenced} if fenced else {})
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         start(cluster, self.targets)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"joined_after_s": wait_joined(cluster, self.targets)}
 
 
@@ -72,7 +72,7 @@ def _software_of(topology: Topology, node: str) -> tuple[Sequence[str], str]:
     return stack.units(topology), stack.first_process
 
 
-def _on_all(cluster: Site, nodes: Sequence[str], action: str) -> None:
+def _on_all(cluster: ClusterHandle, nodes: Sequence[str], action: str) -> None:
     """Has systemd ``action`` the cluster software of ``nodes``, on all at once, without waiting for its end."""
     for node in nodes:
         words, _ = _software_of(cluster.topology, node)
@@ -80,7 +80,7 @@ def _on_all(cluster: Site, nodes: Sequence[str], action: str) -> None:
             words if action == "start" else reversed(words))], within=20)
 
 
-def start(cluster: Site, nodes: Sequence[str]) -> None:
+def start(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
     """Starts the cluster software of ``nodes`` at once; a node that is off is switched on."""
     for node in nodes:
         switch_on(cluster, node)
@@ -88,20 +88,20 @@ def start(cluster: Site, nodes: Sequence[str]) -> None:
     _on_all(cluster, nodes, "start")
 
 
-def _is_gone(cluster: Site, node: str, processes: str, since_ns: int) -> bool:
+def _is_gone(cluster: ClusterHandle, node: str, processes: str, since_ns: int) -> bool:
     """Whether none of the ``processes``, a pattern for pgrep -x, runs on ``node``, or did at some time since then, as
     the node was off."""
     return was_off(cluster, node, since_ns) or _runs(cluster, node, processes) is False
 
 
-def _runs(cluster: Site, node: str, processes: str) -> bool | None:
+def _runs(cluster: ClusterHandle, node: str, processes: str) -> bool | None:
     """Whether one of the ``processes`` runs on ``node`` now; None where that can't be asked."""
     with contextlib.suppress(MachineError):  # it is just being fenced
         return cluster.session(node).run(["pgrep", "-x", processes], within=20, check=False).ok
     return None
 
 
-def _sees_end(cluster: Site, node: str, processes: str) -> bool:
+def _sees_end(cluster: ClusterHandle, node: str, processes: str) -> bool:
     """Whether those of the ``processes`` that run on ``node`` now end within ``_LOOK`` seconds. To ask ten times a
     second instead was as much work for the node as to stop."""
     with contextlib.suppress(MachineError):
@@ -110,7 +110,7 @@ def _sees_end(cluster: Site, node: str, processes: str) -> bool:
     return False
 
 
-def wait_stopped(cluster: Site, nodes: Sequence[str], since_ns: int | None = None) -> None:
+def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | None = None) -> None:
     """Waits until no daemon of the cluster software runs on ``nodes``, or did not at some time since ``since_ns``
     (default: now), as the node was off.
 
@@ -135,7 +135,7 @@ def wait_stopped(cluster: Site, nodes: Sequence[str], since_ns: int | None = Non
             raise
 
 
-def _are_missed(cluster: Site, nodes: Sequence[str]) -> bool:
+def _are_missed(cluster: ClusterHandle, nodes: Sequence[str]) -> bool:
     """Whether others have quorum, and each of them misses one of ``nodes``. Their agents tell that by themselves; to
     ask sixteen members' Pacemaker ten times a second until knet has its links took more than all else that they did."""
     told = {other: cluster.agents.quorum_of(other) for other in cluster.topology.cluster_nodes
@@ -145,7 +145,7 @@ def _are_missed(cluster: Site, nodes: Sequence[str]) -> bool:
     return bool(missed) and all(missed)
 
 
-def wait_joined(cluster: Site, nodes: Sequence[str]) -> float:
+def wait_joined(cluster: ClusterHandle, nodes: Sequence[str]) -> float:
     """Waits until ``nodes`` are online members again; returns the seconds it took.
 
     Raises:
@@ -171,20 +171,20 @@ class SoftwareStop(_Software):
     nodes: Annotated[Nodes, "that are members"]
     name: ClassVar[str] = "software-stop"
     samples: ClassVar[tuple[str, ...]] = ("nodes={active}", "nodes={active},{standby}")
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the cluster software of <node:node> is stopped", nodes=only_node),
-        Says("the cluster software is stopped on all nodes at once", nodes=all_members),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the cluster software of <node:node> is stopped", nodes=single_node),
+        StepText("the cluster software is stopped on all nodes at once", nodes=all_members),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (
-        Says("the cluster software of <node:node> is started again", nodes=only_node),
-        Says("the cluster software is started on all nodes at once", nodes=all_members),
+    heal_says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the cluster software of <node:node> is started again", nodes=single_node),
+        StepText("the cluster software is started on all nodes at once", nodes=all_members),
     )
 
     @property
     def targets(self) -> tuple[str, ...]:
         return self.nodes
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         _on_all(cluster, self.nodes, "stop")
 
 
@@ -201,27 +201,27 @@ class ComponentStop(OnNode, _Software):
         "node={active} component=corosync how=kill ?daemon corosync",
         "node={active} component=pacemaker how=stop ?daemon pacemakerd",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("<component:corosync|pacemaker> alone is stopped on <node>"),
-        Says("<component:corosync|pacemaker> alone is killed on <node>, with all its processes", how="kill"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("<component:corosync|pacemaker> alone is stopped on <node>"),
+        StepText("<component:corosync|pacemaker> alone is killed on <node>, with all its processes", how="kill"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("<component:corosync|pacemaker> is started again on <node>"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<component:corosync|pacemaker> is started again on <node>"),)
     needs: ClassVar[tuple[str, ...]] = ("component {component}",)
     heal_other = staticmethod(start_component)
 
-    def _check(self, cluster: Site) -> None:
+    def _check(self, cluster: ClusterHandle) -> None:
         there = components(cluster.topology)
         if self.component not in there:
             raise FaultError(f"no component {self.component!r} in a {cluster.stack.name} cluster; there "
                              f"{'are ' + ', '.join(there) if there else 'is only one'}")
 
-    def _pattern(self, cluster: Site) -> str:
+    def _pattern(self, cluster: ClusterHandle) -> str:
         """Its processes, as pgrep -x knows them."""
         return "|".join(process for daemon, process in cluster.stack.daemons.items()
                         if daemon.startswith(self.component)
                         and daemon not in cluster.topology.stack.remote_daemons) or self.component
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._check(cluster)
         unit = self.component
         if self.how == "kill":
@@ -236,12 +236,12 @@ class ComponentStop(OnNode, _Software):
         with contextlib.suppress(MachineError):  # who is fenced for it hangs up on us before he has answered
             cluster.session(self.node).run(line, within=20)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         cluster.poll(lambda: _is_gone(cluster, self.node, self._pattern(cluster), since_ns), _STOPPED,
                      f"{self.component} of {self.node} to end, or its node to be fenced for it", FaultError)
         return {"component": "gone"} if cluster.is_running(self.node) else {"node": "was fenced for it"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if reach(cluster, self.node):
             if self.how == "kill":
                 cluster.session(self.node).run(f"systemctl unmask --runtime --quiet {self.component}.service; "
@@ -258,7 +258,7 @@ class ComponentStop(OnNode, _Software):
 
 
 #: What heals a node whose cluster software does not run.
-STARTED_AGAIN = (Says("the cluster software of <node> is started again"),)
+STARTED_AGAIN = (StepText("the cluster software of <node> is started again"),)
 
 
 @fault
@@ -268,12 +268,12 @@ class StartInterrupted(OnNode, _Software):
 
     after: Annotated[float, Seconds(0, 60)] = 0.5
     name: ClassVar[str] = "start-interrupted"
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the start of the cluster software of <node> is interrupted after <after>"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the start of the cluster software of <node> is interrupted after <after>"),
     )
-    heal_says: ClassVar[tuple[Says, ...]] = STARTED_AGAIN
+    heal_says: ClassVar[tuple[StepText, ...]] = STARTED_AGAIN
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         _on_all(cluster, self.targets, "stop")
         wait_stopped(cluster, self.targets)
         units, first_daemon = _software_of(cluster.topology, self.node)
@@ -292,31 +292,31 @@ class ConfigurationLost(OnNode, _Software):
     without one and gets the others'."""
 
     name: ClassVar[str] = "configuration-lost"
-    says: ClassVar[tuple[Says, ...]] = (Says("the cluster software of <node> is stopped and loses its configuration"),)
-    heal_says: ClassVar[tuple[Says, ...]] = STARTED_AGAIN
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the cluster software of <node> is stopped and loses its configuration"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = STARTED_AGAIN
     needs: ClassVar[tuple[str, ...]] = ("configuration",)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         if "configuration" not in cluster.topology.stack.abilities:
             raise FaultError(f"a {cluster.stack.name} cluster has no configuration that its nodes share")
         _on_all(cluster, self.targets, "stop")
         wait_stopped(cluster, self.targets)
         cluster.session(self.node).run(f"rm -f {_CIB}/*", within=20)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         left = cluster.session(self.node).run(["ls", "-A", _CIB], within=20).out.split()
         if left:
             raise FaultError(f"not confirmed: {', '.join(left)} is left in {_CIB} of {self.node}")
         return {**super().confirm(cluster, since_ns), "files": 0}
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         found = super().confirm_healed(cluster)
         cluster.poll(lambda: len(set(configurations(cluster).values())) == 1, 30,
                      "all nodes to have the same configuration", FaultError)
         return {**found, "configurations": 1}
 
 
-def configurations(cluster: Site) -> dict[str, str]:
+def configurations(cluster: ClusterHandle) -> dict[str, str]:
     """{member: a digest of the configuration that it has itself}."""
     return {node: cluster.session(node).run(
         "cibadmin --query --local --scope configuration | sha256sum", within=30).out.split()[0]
@@ -333,8 +333,8 @@ class NearQuorum(OnCluster, _Software):
     rounds: Annotated[int, Count(1, 50, "rounds")] = 4
     name: ClassVar[str] = "near-quorum"
     samples: ClassVar[tuple[str, ...]] = ("seed=1 ?three votes",)
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the cluster software is stopped and started at random near the quorum point, <rounds> times, "
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the cluster software is stopped and started at random near the quorum point, <rounds> times, "
              "seed <seed>"),
     )
     needs: ClassVar[tuple[str, ...]] = ("quorum",)
@@ -360,7 +360,7 @@ class NearQuorum(OnCluster, _Software):
         rounds = [set(chosen) for chosen in self.plan(nodes)] if len(nodes) > 2 else []
         return Impact(left=frozenset(nodes) - set.intersection(set(nodes), *rounds))
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         if cluster.topology.stack.quorum.without_quorum == "ignore" or len(cluster.topology.cluster_nodes) < 3:
             raise FaultError("near-quorum needs three nodes at least, and a cluster that has quorum")
         quorum = cluster.topology.stack.quorum
@@ -379,7 +379,7 @@ class NearQuorum(OnCluster, _Software):
             self._settle(cluster, chosen)
             up = set(chosen)
 
-    def _settle(self, cluster: Site, chosen: Sequence[str]) -> None:
+    def _settle(self, cluster: ClusterHandle, chosen: Sequence[str]) -> None:
         """Waits until every node that runs sees just the others that do, and the quorum that follows from their
         number."""
         majority = len(cluster.topology.cluster_nodes) // 2 + 1
@@ -392,11 +392,11 @@ class NearQuorum(OnCluster, _Software):
                      f"{', '.join(chosen)} to see each other and {'' if len(chosen) >= majority else 'no '}quorum",
                      FaultError)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return {"ran": [list(chosen) for chosen in self.plan(cluster.topology.cluster_nodes)]}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         start(cluster, cluster.topology.cluster_nodes)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"joined_after_s": wait_joined(cluster, cluster.topology.cluster_nodes)}

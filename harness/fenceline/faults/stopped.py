@@ -9,12 +9,12 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model.cost import Impact
 from fenceline.stacks.base import able
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -33,8 +33,8 @@ class ServiceStopped(OnCluster):
     name: ClassVar[str] = "service-stopped"
     samples: ClassVar[tuple[str, ...]] = ("service={service}",)
     needs: ClassVar[tuple[str, ...]] = ("service switch",)
-    says: ClassVar[tuple[Says, ...]] = (Says("<service> is stopped by the administrator"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("<service> is started by the administrator again"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<service> is stopped by the administrator"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<service> is started by the administrator again"),)
 
     def costs(self, topology: Topology) -> Impact:
         return Impact(stopped=frozenset({self.service}), disturbed=frozenset({self.service}))
@@ -42,19 +42,19 @@ class ServiceStopped(OnCluster):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the switch of {self.service}")})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         able(cluster.stack, "service switch").switch_service(self.service, on=False)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         def is_stopped() -> bool:
             return not any(part.nodes for part in cluster.stack.state().parts(self.service))
         cluster.poll(is_stopped, _STOPPED, f"{self.service} to stop", FaultError)
         return {"runs_on": "no node"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         cluster.stack.switch_service(self.service, on=True)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.stack.is_switched_off(self.service):
             raise FaultError(f"the cluster is still told to keep {self.service} stopped")
         return {"told_to_run": True}

@@ -6,17 +6,17 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError
-from fenceline.faults.base import OnCluster, fault, is_event, observed
-from fenceline.faults.claims import Claim, Once
+from fenceline.faults.base import OnCluster, fault, is_event, wait_for_event
+from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.node import InGuest, wait_running, was_off
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 from fenceline.model.storage import STORAGE
 from fenceline.storage.iscsi.target import PORT, target_name
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -30,16 +30,16 @@ _BACK = 40.0  # s within which one is logged in again
 _BEFORE = "/run/fenceline-iscsi-before"
 
 
-def session_states(cluster: Site, node: str) -> list[str]:
+def session_states(cluster: ClusterHandle, node: str) -> list[str]:
     """The states of the iSCSI sessions of ``node``, as its kernel has them: LOGGED_IN, FAILED, FREE."""
     return cluster.session(node).run(_STATES, within=20).out.split()
 
 
-def _initiators(cluster: Site) -> list[str]:
+def _initiators(cluster: ClusterHandle) -> list[str]:
     return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)]
 
 
-def _target(cluster: Site) -> str:
+def _target(cluster: ClusterHandle) -> str:
     if cluster.topology.storage.iscsi is None:
         raise FaultError(f"{cluster.topology.name} has no iSCSI storage")
     return target_name(cluster.topology)
@@ -52,8 +52,8 @@ class TargetStop(OnCluster):
 
     name: ClassVar[str] = "target-stop"
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
-    says: ClassVar[tuple[Says, ...]] = (Says("the iSCSI target stops"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("the iSCSI target is started again"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the iSCSI target stops"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the iSCSI target is started again"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         iscsi = topology.storage.iscsi
@@ -66,15 +66,15 @@ class TargetStop(OnCluster):
         return (damage.storage_out(topology, damage.services_of(topology, iscsi.target))
                 | damage.pills_lost(topology, [lun.name for lun in iscsi.luns]))
 
-    def _switch(self, cluster: Site, on: bool) -> None:
+    def _switch(self, cluster: ClusterHandle, on: bool) -> None:
         name = _target(cluster)
         cluster.session(cluster.topology.storage.iscsi.target).run(
             f"echo {int(on)} > /sys/kernel/config/target/iscsi/{name}/tpgt_1/enable", within=30)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._switch(cluster, False)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # by what the initiators see
         seen: dict[str, list[str]] = {}
 
@@ -84,11 +84,11 @@ class TargetStop(OnCluster):
         waited = cluster.poll(is_gone, _NOTICED, "the initiators to lose their sessions", FaultError)
         return {"sessions": seen, "waited_s": round(waited, 3)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         if wait_running(cluster, cluster.topology.storage.iscsi.target):
             self._switch(cluster, True)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         for node in _initiators(cluster):
             wait_running(cluster, node)
 
@@ -102,7 +102,7 @@ class TargetStop(OnCluster):
 class _Session(InGuest):
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         cluster.poll(lambda: "LOGGED_IN" in session_states(cluster, self.node), _BACK,
                      f"{self.node} to be logged in again", FaultError)
         return {"sessions": session_states(cluster, self.node)}
@@ -114,17 +114,17 @@ class SessionLogout(_Session):
     """The iSCSI session of ``node`` is ended, under what is mounted."""
 
     name: ClassVar[str] = "session-logout"
-    says: ClassVar[tuple[Says, ...]] = (Says("the iSCSI session of <node> is ended"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the iSCSI session of <node> is ended"),)
     holds: ClassVar[str] = "the iSCSI session"
 
     def costs(self, topology: Topology) -> Impact:
         # as with the cable to the storage host, but for what else it exports
         return damage.session_lost(topology, STORAGE["iscsi"], self.node)
 
-    def _iscsiadm(self, cluster: Site, what: str) -> str:
+    def _iscsiadm(self, cluster: ClusterHandle, what: str) -> str:
         return f"iscsiadm -m node -T {_target(cluster)} {what}"
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         since_ns = cluster.clock.now_ns()
         done = cluster.session(self.node).run(self._iscsiadm(cluster, "--logout"), within=40, check=False)
         # a kernel may not survive the loss of its disk: GFS2 withdraws, and panics
@@ -132,15 +132,15 @@ class SessionLogout(_Session):
             raise FaultError(f"{self.node}: iscsiadm --logout gave {done.status}: "
                              f"{(done.err or done.out).strip()[-200:]}")
 
-    def _went_down(self, cluster: Site, since_ns: int) -> bool:
+    def _went_down(self, cluster: ClusterHandle, since_ns: int) -> bool:
         """Whether the machine was lost since then, or in these moments."""
         try:
-            observed(cluster, is_event("power.off", self.node), _LOST, f"{self.node} to be lost", since_ns)
+            wait_for_event(cluster, is_event("power.off", self.node), _LOST, f"{self.node} to be lost", since_ns)
         except FaultError:
             return False
         return True
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if was_off(cluster, self.node, since_ns):
             return {"sessions": f"gone with {self.node}"}
         states = session_states(cluster, self.node)
@@ -148,7 +148,7 @@ class SessionLogout(_Session):
             raise FaultError(f"not confirmed: {self.node} still has a session: {', '.join(states)}")
         return {"sessions": states}
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         # the disk may come back by another name: the link that the cluster mounts must follow it
         links = " ".join(f"for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
                          f"ln -sfn /dev/${{d##*/}} /dev/fenceline/{lun.name}; done;"
@@ -181,12 +181,12 @@ _CONNECTIONS = f"ss -Htn state established 'dport = :{PORT}' | awk '{{print $3}}
 
 @fault
 @dataclass(frozen=True)
-class SessionReset(Once, _Session):
+class SessionReset(OneShot, _Session):
     """The TCP connection of the iSCSI session of ``node`` is reset, under what is mounted; it logs in again by
     itself."""
 
     name: ClassVar[str] = "session-reset"
-    says: ClassVar[tuple[Says, ...]] = (Says("the iSCSI session of <node> breaks, and begins again"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the iSCSI session of <node> breaks, and begins again"),)
 
     def costs(self, topology: Topology) -> Impact:
         # what is under way is sent again when it is logged in again
@@ -194,18 +194,18 @@ class SessionReset(Once, _Session):
         own = damage.services_of(topology, iscsi.target) if iscsi else frozenset()
         return Impact(disturbed=own, slower_s=_LOGGED_IN if own else 0.0)
 
-    def _connections(self, cluster: Site) -> list[str]:
+    def _connections(self, cluster: ClusterHandle) -> list[str]:
         """The node's own ends of its connections to the target."""
         return self._run(cluster, _CONNECTIONS).split()
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         _target(cluster)
         self._run(cluster, f"{_CONNECTIONS} > {_BEFORE}")
         done = cluster.session(self.node).run(["python3", "-S", "-", str(PORT)], within=20, text=_SHUT_DOWN)
         if done.out.strip() == "0":
             raise FaultError(f"{self.node} has no connection to the target")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         before = self._run(cluster, f"cat {_BEFORE}").split()
         now: list[str] = []
 
@@ -216,5 +216,5 @@ class SessionReset(Once, _Session):
                               FaultError)
         return {"connection_before": before, "connection_now": now, "waited_s": round(waited, 3)}
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return f"rm -f {_BEFORE}"

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.background import start_worker, stop_worker
-from fenceline.faults.base import EndsByItself, fault, is_event, observed
-from fenceline.faults.claims import Claim, power
+from fenceline.faults.base import TimeLimited, fault, is_event, wait_for_event
+from fenceline.faults.claims import Claim, power_claim
 from fenceline.faults.node import NodeFault, no_ticks, switch_on
 from fenceline.faults.parameters import Seconds
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -37,26 +37,26 @@ _LATE = 1.0  # s that a tick may need from the guest to the log
 class _Still(NodeFault):
     """The CPUs of a node stop for ``seconds`` at a time. Not a fault of its own."""
 
-    def _resume(self, cluster: Site) -> None:
+    def _resume(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         if machine.power() is Power.PAUSED:
             with contextlib.suppress(MachineError):  # fenced this very moment
                 machine.resume()
 
-    def _gap(self, cluster: Site, since_ns: int) -> float:
+    def _gap(self, cluster: ClusterHandle, since_ns: int) -> float:
         """The longest time (s) since then, or since the node was paused, without a tick of its agent, that a later tick
         ended."""
         ticks = [event.t_ns for event in cluster.log.events() if event.kind in ("tick", "power.paused")
                  and event.node == self.node and event.t_ns >= since_ns]
         return max(((after - before) / 1e9 for before, after in zip(ticks, ticks[1:], strict=False)), default=0.0)
 
-    def _was_still(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def _was_still(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """What shows that the guest did not run for ``seconds``, of which it has woken up.
 
         Raises:
             FaultError: its agent ticked in between.
         """
-        observed(cluster, is_event("power.resumed", self.node), self.seconds + 5, f"{self.node} to go on", since_ns)
+        wait_for_event(cluster, is_event("power.resumed", self.node), self.seconds + 5, f"{self.node} to go on", since_ns)
         wanted = self.seconds - _TICK / 2
         with contextlib.suppress(FaultError):
             cluster.poll(lambda: self._gap(cluster, since_ns) >= wanted, _LATE, "the gap in its ticks", FaultError)
@@ -66,7 +66,7 @@ class _Still(NodeFault):
                              f"{self.seconds:g} s")
         return {"agent": f"silent for {gap:.2f} s"}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         try:
             stop_worker(cluster, self)
         finally:
@@ -81,15 +81,15 @@ class _Still(NodeFault):
 
 @fault
 @dataclass(frozen=True)
-class Stun(EndsByItself, _Still):
+class Stun(TimeLimited, _Still):
     """The CPUs of ``node`` stop for ``seconds`` and go on where they were, as in a snapshot or a live migration."""
 
     seconds: Annotated[float, Seconds(0.5, 600), "that it stands still"] = 5.0
     name: ClassVar[str] = "stun"
     samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=700ms", "node={active} seconds=5s")
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> hangs for <seconds>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs for <seconds>"),)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).pause()
         until = cluster.clock.now() + self.seconds
 
@@ -100,8 +100,8 @@ class Stun(EndsByItself, _Still):
             return False
         start_worker(cluster, self, turn, _TURN)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        observed(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
         if self.seconds < _LONG:
             return self._was_still(cluster, since_ns)
         no_ticks(cluster, self.node, 0.6)
@@ -118,14 +118,14 @@ class StunAgain(_Still):
     up: Annotated[float, Seconds(0.5, 600), "that it runs in between"] = 5.0
     name: ClassVar[str] = "stun-again"
     samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=700ms",)
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> hangs for <seconds> and runs for <up>, again and again"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("<node> hangs no more"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs for <seconds> and runs for <up>, again and again"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs no more"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # who was fenced for it, and is on again, is stopped again
-        return frozenset({replace(power(self.node), machine=None)})
+        return frozenset({replace(power_claim(self.node), machine=None)})
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         machine.pause()
         next_at = [cluster.clock.now() + self.seconds]
@@ -143,6 +143,6 @@ class StunAgain(_Still):
             # one that is off is left alone until somebody has switched it on
         start_worker(cluster, self, turn, _TURN)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
-        observed(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
         return self._was_still(cluster, since_ns)

@@ -11,7 +11,7 @@ from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
 from fenceline.faults.network import PacketDrop, running_in
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import Drop, Packets, Shaping
 from fenceline.model import damage, packetdamage
@@ -20,7 +20,7 @@ from fenceline.model.cost import Impact
 from fenceline.stacks.offers import lacking
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -44,12 +44,12 @@ class NodeTraffic(OnNode):
         # a card and its port have one discipline each
         return frozenset({Claim(f"the queue of {self.node} in {self.network}")})
 
-    def _check_plugged(self, cluster: Site) -> None:
+    def _check_plugged(self, cluster: ClusterHandle) -> None:
         plugged = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
         if self.network not in plugged:
             raise FaultError(f"{self.node} is not plugged into {self.network!r}; it is into {', '.join(plugged)}")
 
-    def _is_shaped(self, cluster: Site) -> bool:
+    def _is_shaped(self, cluster: ClusterHandle) -> bool:
         """Whether the discipline is on the switch's port."""
         return cluster.fabric.is_shaped(self.node, self.network, self._discipline)
 
@@ -69,16 +69,16 @@ class RateLimit(NodeTraffic):
         "node={active} network={service-net} kbit=100",
     )
     needs: ClassVar[tuple[str, ...]] = ("program tc",)
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> receives at most <kbit> kbit/s on the <network>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> receives at most <kbit> kbit/s on the <network>"),)
 
     def costs(self, topology: Topology) -> Impact:
         return packetdamage.rate_limited(topology, self.network, self.node, self.kbit)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._check_plugged(cluster)
         cluster.fabric.shape(self.node, self.network, Shaping(rate=self.kbit))
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         allowed = self._rate * self._flood_s
         sent, passed = self._flood(cluster)
         if sent < 1.5 * allowed or passed > 1.2 * allowed + 10_000 or not passed:
@@ -95,7 +95,7 @@ class RateLimit(NodeTraffic):
     def _flood_s(self) -> float:
         return min(_FLOOD, max(_FLOOD_LEAST, _FLOOD_BYTES / self._rate))
 
-    def _flood(self, cluster: Site) -> tuple[int, int]:
+    def _flood(self, cluster: ClusterHandle) -> tuple[int, int]:
         """The bytes that were sent within ``_flood_s``, twice as many as may pass, and those that passed."""
         rate = 2 * self._rate + 10_000
         for _ in range(_FLOODS):
@@ -105,10 +105,10 @@ class RateLimit(NodeTraffic):
                 break
         return sent, passed
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         cluster.fabric.unshape(self.node, self.network, self._discipline)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         sent, passed = self._flood(cluster)
         if passed < 0.9 * sent:
             raise FaultError(f"{self.node} still receives {passed} of {sent} bytes only on {self.network}")
@@ -152,8 +152,8 @@ class PacketKindDrop(PacketDrop):
         "network={service-net} kind=http",
         "network={storage-net} kind=drbd",
     )
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the <kind:totem|arp|iscsi|nfs|ipmi|http|drbd|vrrp|heartbeat> packets on the <network> are dropped"),
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <kind:totem|arp|iscsi|nfs|ipmi|http|drbd|vrrp|heartbeat> packets on the <network> are dropped"),
     )
     needs: ClassVar[tuple[str, ...]] = ("packets {kind}",)
 
@@ -166,7 +166,7 @@ class PacketKindDrop(PacketDrop):
             return replace(KINDS[self.kind], ports=((stack.packets_port, stack.packets_port),))
         return KINDS[self.kind]
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         why = lacking(cluster.topology, [f"packets {self.kind}"])
         if why:
             raise FaultError(why)
@@ -177,15 +177,15 @@ class PacketKindDrop(PacketDrop):
         # where all is dropped the senders soon fall silent
         return 5 if self.percent == 100 else super()._enough
 
-    def _make_traffic(self, cluster: Site) -> None:
+    def _make_traffic(self, cluster: ClusterHandle) -> None:
         """Pings are of none of the kinds."""
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if self.kind == "arp":
             self._provoke_arp(cluster)
         return super().confirm(cluster, since_ns)
 
-    def _provoke_arp(self, cluster: Site) -> None:
+    def _provoke_arp(self, cluster: ClusterHandle) -> None:
         # neighbours that know each other ask seldom: asked by us, they answer
         for node in cluster.topology.nodes:
             if self.network in cluster.topology.networks_of(node):
@@ -211,19 +211,19 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         "network={storage-net} size=1000",
         "network={service-net} size=1000",
     )
-    says: ClassVar[tuple[Says, ...]] = (Says("packets of more than <size> bytes are lost on the <network>"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("packets of more than <size> bytes are lost on the <network>"),)
 
     @property
     def _table(self) -> str:
         return f"fl_size_{self.network.replace('-', '_')}"
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         if self.network not in cluster.topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
         cards = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
         cluster.fabric.drop(self._table, [Drop(Packets(above=self.size), cards)])
 
-    def _pings(self, cluster: Site) -> tuple[str, int, int]:
+    def _pings(self, cluster: ClusterHandle) -> tuple[str, int, int]:
         """Who was asked by whom, and how many small and big packets came back."""
         running = running_in(cluster, self.network)
         if len(running) < 2:
@@ -240,14 +240,14 @@ class PacketSizeDrop(BridgeRule, OnCluster):
                 raise FaultError(f"not confirmed: {error}") from error
         return f"{asks} pinged {asked}", *came
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         who, small, big = self._pings(cluster)
         if not small or big:
             raise FaultError(f"not confirmed: {who}: of 5 small packets {small} came back, of 5 big ones {big}")
         return {"pings": who, "small": f"{small} of 5", "big": f"{big} of 5"}
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
-        if self._is_there(cluster):
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
             raise FaultError(f"the rule on {self.network} is still there")
         return {"rule": "gone"}
 

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnNode, fault
-from fenceline.faults.claims import Claim, inside
+from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import wait_booted
 from fenceline.faults.parameters import Text
 from fenceline.faults.power import Shutdown
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.faults.software import start, wait_joined
 from fenceline.model import damage
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -34,12 +34,12 @@ class Upgrade(Shutdown):
     name, addresses, keys and data disks stay."""
 
     name: ClassVar[str] = "upgrade"
-    says: ClassVar[tuple[Says, ...]] = (Says("<node> is upgraded"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is upgraded"),)
     needs: ClassVar[tuple[str, ...]] = ("upgrade",)
     # never drawn: who has been upgraded once can't be again, and no healing undoes it
     drawn: ClassVar[tuple[str, ...]] = ()
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         off = super().confirm(cluster, since_ns)
         promised = cluster.upgrade(self.node)
         cluster.power_on(self.node)
@@ -92,7 +92,7 @@ class PackageUpgrade(OnNode):
     name: ClassVar[str] = "package-upgrade"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} package=corosync ?daemon corosync", "node={active} package=resource-agents")
-    says: ClassVar[tuple[Says, ...]] = (Says("the package <package> is upgraded on <node>, which goes on meanwhile"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("the package <package> is upgraded on <node>, which goes on meanwhile"),)
     # never drawn: it stays upgraded, and the next episode would begin on nodes that are not alike
     drawn: ClassVar[tuple[str, ...]] = ()
 
@@ -100,25 +100,25 @@ class PackageUpgrade(OnNode):
         return damage.machine_left(topology, self.node) if self.package in topology.stack.own_units else Impact()
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({inside("the cluster software", self.node)})
+        return frozenset({guest_claim("the cluster software", self.node)})
 
-    def _version(self, cluster: Site) -> str:
+    def _version(self, cluster: ClusterHandle) -> str:
         return cluster.session(self.node).run(["dpkg-query", "-W", "-f", "${db:Status-Abbrev}${Version}", self.package],
                                               within=20).out
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         if not re.fullmatch(r"[a-z0-9][a-z0-9.+-]+", self.package):
             raise FaultError(f"{self.package!r} is not the name of a package")
         cluster.session(self.node).run(["sh", "-s", self.package], within=_INSTALLED, text=_IN_PLACE)
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         version = self._version(cluster)
         if not version.startswith("ii ") or not version.endswith("+fenceline"):
             raise FaultError(f"not confirmed: {self.package} on {self.node} is {version or 'not there'}")
         return {"installed": version.removeprefix("ii ").strip(), "joined_after_s": wait_joined(cluster, self.targets)}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         start(cluster, self.targets)
 
-    def confirm_healed(self, cluster: Site) -> dict[str, Any]:
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"joined_after_s": wait_joined(cluster, self.targets)}

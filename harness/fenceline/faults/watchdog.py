@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.node import InGuest
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model.cost import Impact
 
 if TYPE_CHECKING:
-    from fenceline.faults.site import Site
+    from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -56,8 +56,8 @@ class FenceWatchdogDead(InGuest):
     name: ClassVar[str] = "fence-watchdog-dead"
     # never drawn: with SBD the others wait for this watchdog and nothing else: it is a fencing device that lies
     drawn: ClassVar[tuple[str, ...]] = ()
-    says: ClassVar[tuple[Says, ...]] = (
-        Says("the watchdog of <node> will not fire any more",
+    says: ClassVar[tuple[StepText, ...]] = (
+        StepText("the watchdog of <node> will not fire any more",
              given="the watchdog of <node> does not fire"),
     )
     holds: ClassVar[str] = "the watchdog"
@@ -67,37 +67,37 @@ class FenceWatchdogDead(InGuest):
         # who sends a pill goes by the time that it takes, not by what came of it: it goes on
         return Impact()
 
-    def _timeout(self, cluster: Site, wanted: int = 0) -> int:
+    def _timeout(self, cluster: ClusterHandle, wanted: int = 0) -> int:
         """The timeout that the node's kernel has (s), after ``wanted`` was set; 0 where SBD has no watchdog."""
         done = cluster.session(self.node).run(["python3", "-S", "-", str(wanted)], within=20, text=_TIMEOUT)
         return int(done.out or 0)
 
-    def _own(self, cluster: Site) -> int:
+    def _own(self, cluster: ClusterHandle) -> int:
         sbd = cluster.topology.fencing.sbd
         if sbd is None:
             raise FaultError(f"{cluster.topology.name} is not fenced by sbd: its nodes have no watchdog")
         return int(sbd.watchdog_timeout)
 
-    def inject(self, cluster: Site) -> None:
+    def inject(self, cluster: ClusterHandle) -> None:
         self._own(cluster)
         if not self._timeout(cluster, _NEVER):
             raise FaultError(f"no SBD on {self.node} has a watchdog open")
 
-    def confirm(self, cluster: Site, since_ns: int) -> dict[str, Any]:
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         found = self._timeout(cluster)
         if found < _NEVER:
             raise FaultError(f"not confirmed: the watchdog of {self.node} fires after {found} s")
         return {"watchdog_fires_after_s": found}
 
-    def heal(self, cluster: Site) -> None:
+    def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)  # it may have been switched off for good
         cluster.session(self.node).wait(cluster.boot_deadline)
         self._timeout(cluster, self._own(cluster))  # one that was reset meanwhile has it again already, or will
 
-    def _undo(self, cluster: Site) -> str:
+    def _undo(self, cluster: ClusterHandle) -> str:
         return "true"
 
-    def _gone(self, cluster: Site) -> dict[str, Any]:
+    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
         wanted, seen = self._own(cluster), []
 
         def is_back() -> bool:

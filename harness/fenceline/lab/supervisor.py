@@ -244,7 +244,7 @@ class Supervisor:
         with self._one_fault_at_a_time:
             self._refuse_at_the_end()
             # before it is in the log: a slip of the pen shall not make the run INVALID
-            refusal = self._cluster.faults.refusal(made)
+            refusal = self._cluster.faults.refusal_reason(made)
             if refusal is not None:
                 raise FaultError(refusal)
             return fault_status(self._cluster.faults.inject(made), self._cluster.clock.now_ns())

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fenceline.core.errors import ClusterError
-from fenceline.faults import FAULTS, ActiveFault, lasts, make_fault
+from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.timeline.impairment import impairment_timeline
 
@@ -73,11 +73,11 @@ class ScenarioFaults:
             FencelineError: one could not be healed.
         """
         cluster = self._scene.cluster
-        timed = [active for active in cluster.faults.active if lasts(active.fault) is not None]
+        timed = [active for active in cluster.faults.active if duration_of(active.fault) is not None]
         if not timed:
             raise ClusterError("no fault is in force that ends by itself")
         for active in timed:
-            cluster.clock.sleep(lasts(active.fault) - (cluster.clock.now_ns() - active.begun_ns) / 1e9)
+            cluster.clock.sleep(duration_of(active.fault) - (cluster.clock.now_ns() - active.begun_ns) / 1e9)
             cluster.faults.heal(active)
         self._scene.moments.fault_now()
 

@@ -92,9 +92,9 @@ def needed(context: Any, text: str) -> tuple[str, ...]:
 def _needed_by_faults(context: Any) -> Iterator[str]:
     """What the faults need that the step function of pytest-bdd's ``context`` injects, whatever their parameters."""
     from fenceline.faults import FAULTS
-    from fenceline.faults.fitting import needs_of
+    from fenceline.faults.compatibility import topology_needs
     for name in injected(context):
-        yield from needs_of(FAULTS[name])
+        yield from topology_needs(FAULTS[name])
 
 
 def topology_of(steps: Iterable[Any], own: Sequence[Path] = ()) -> Topology | None:

@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
-from fenceline.faults.says import Says
+from fenceline.faults.step_text import StepText
 from fenceline.model.cost import Impact
 from fenceline_patroni import config
 
@@ -21,8 +21,8 @@ class PatroniPaused(OnCluster):
     name: ClassVar[str] = "patroni-paused"
     needs: ClassVar[tuple[str, ...]] = ("daemon patroni",)
     samples: ClassVar[tuple[str, ...]] = ("",)
-    says: ClassVar[tuple[Says, ...]] = (Says("Patroni is paused"),)
-    heal_says: ClassVar[tuple[Says, ...]] = (Says("Patroni is resumed"),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is paused"),)
+    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is resumed"),)
 
     def claims(self, topology: Any) -> frozenset[Claim]:
         return frozenset({Claim("Patroni's pause")})

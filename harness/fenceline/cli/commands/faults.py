@@ -12,7 +12,7 @@ from typing import Any
 from fenceline.cli.commands.cluster import say
 from fenceline.cli.commands.show import fault_text
 from fenceline.core.errors import FaultError
-from fenceline.faults.parameters import default_of, help_of, read, types_of
+from fenceline.faults.parameters import default_of, help_of, parse_parameters, types_of
 from fenceline.lab import control
 
 _FAULT_WITHIN = 900.0  # s: healing may wait for an emulated machine to boot
@@ -54,7 +54,7 @@ def parameters_of(cls: type, pairs: Sequence[str]) -> dict[str, Any]:
     if missing:
         raise FaultError(f"{cls.name} needs {', '.join(missing)}; write: {usage}")
     try:
-        return read(cls, found)
+        return parse_parameters(cls, found)
     except ValueError as error:
         raise FaultError(f"fault {cls.name}: {error}; write: {usage}") from error
 

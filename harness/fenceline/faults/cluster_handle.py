@@ -1,5 +1,7 @@
-"""The site: what faults, and the look at a cluster's health, use of one. They know no more of it, and not who builds
-it."""
+"""The interface through which faults and health checks use a cluster.
+
+These protocols keep both independent of the code that builds the cluster.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +21,17 @@ if TYPE_CHECKING:
 
 
 class Faults(Protocol):
-    """The faults in force: see ``fenceline.faults.FaultControl``."""
+    """The active faults. Implemented by ``fenceline.faults.FaultControl``."""
 
     active: Sequence[Any]
 
     @property
-    def in_the_way(self) -> Sequence[Any]: ...
-    def in_force(self, name: str) -> Sequence[Any]: ...
+    def blocking_recovery(self) -> Sequence[Any]: ...
+    def active_by_name(self, name: str) -> Sequence[Any]: ...
 
 
 class Agents(Protocol):
-    """What the guests' agents last told: see ``fenceline.cluster.agents``."""
+    """The latest reports of the guest agents. Implemented in ``fenceline.cluster.agents``."""
 
     def quorum_of(self, node: str) -> dict | None: ...
     def drbd_of(self, node: str, resource: str) -> dict: ...
@@ -37,15 +39,15 @@ class Agents(Protocol):
 
 
 class Services(Protocol):
-    """Who runs a service, and who serves it: see ``fenceline.cluster.services``."""
+    """Where each service runs. Implemented in ``fenceline.cluster.services``."""
 
     def owner(self, service: str) -> str: ...
     def serving(self, service: str) -> str: ...
     def is_answering(self, service: str) -> bool: ...
 
 
-class Site(Protocol):
-    """What a fault is handed of a cluster: see ``fenceline.cluster.cluster.Cluster`` for what each of these does."""
+class ClusterHandle(Protocol):
+    """The cluster as a fault sees it. ``fenceline.cluster.cluster.Cluster`` documents the members."""
 
     topology: Topology
     clock: Clock
@@ -55,10 +57,10 @@ class Site(Protocol):
     machines: Mapping[str, Machine]
     agents: Agents
     services: Services
-    #: Its faults in force; who plays with the cluster hands them in, None where nobody does.
+    #: The active faults. Set by the code that runs scenarios on the cluster; otherwise None.
     faults: Faults | None
     bmc_password: str
-    #: What can be told to its stack differs by the stack's kind: ``fenceline.stacks.offers`` says what.
+    #: The operations differ by stack; see ``fenceline.stacks.offers``.
     stack: Any
     driver: Any
     bmcs: Any
