@@ -20,9 +20,9 @@ import dask
 import distributed
 
 from fenceline.chaos import fleet
-from fenceline.chaos.crew import Order
-from fenceline.chaos.ledger import Ledger
-from fenceline.chaos.outcome import Outcome, outcome_of_json, outcome_to_json
+from fenceline.workers.pool import Job
+from fenceline.chaos.campaign_store import CampaignStore
+from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan
 from fenceline.model.verdict import Verdict
 
@@ -47,18 +47,18 @@ def main(arguments: list[str]) -> int:
             n_workers=workers, threads_per_worker=1, processes=False, protocol="tcp", host="127.0.0.1",
             dashboard_address=None, memory_limit=0,
             resources={fleet.CLUSTER: 1}, silence_logs=logging.ERROR) as cluster:
-        ledger = Ledger(Path(base), Plan(topologies=("x",)))
+        ledger = CampaignStore(Path(base), Plan(topologies=("x",)))
         crew = fleet.Fleet(cluster.scheduler_address, IDENTITY, print, fake)
         begun, cpu, given, done = time.monotonic(), time.process_time(), 0, 0
         while done < episodes:
             for _ in crew.free:
                 if given < episodes:
                     ledger.begin(given, "x", "now")
-                    crew.give(0, Order(given, "x", "x", Path(base) / "episodes" / str(given), "x", 60.0))
+                    crew.give(0, Job(given, "x", "x", Path(base) / "episodes" / str(given), "x", 60.0))
                     given += 1
             news = crew.news(5.0)
             if news is not None and news.outcome:
-                done += ledger.end(news.number, outcome_of_json(news.outcome), 0.0)
+                done += ledger.end(news.number, outcome_from_json(news.outcome), 0.0)
         seconds = time.monotonic() - begun
         print(f"{done} episodes by {workers} workers in {seconds:.0f} s: {1000 * seconds / done:.1f} ms each, "
               f"{1000 * (time.process_time() - cpu) / done:.1f} ms of CPU; none lost, none twice")

@@ -16,9 +16,9 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from fenceline.chaos.chance import Chance
-from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.guide import Guide
+from fenceline.chaos.random_stream import RandomStream
+from fenceline.generation.generator import ScheduleGenerator
+from fenceline.generation.guide import Guide
 from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.schedule import SERVES_NOW, Schedule
 from fenceline.model.load import load_topology
@@ -47,7 +47,7 @@ class Hit:
 class Model:
     """The cluster: who serves, who is out, and since when a fail-over goes on."""
 
-    def __init__(self, repertoire: Repertoire) -> None:
+    def __init__(self, repertoire: ScheduleGenerator) -> None:
         self._repertoire = repertoire
 
     def play(self, schedule: Schedule) -> tuple[list[Hit], list[str]]:
@@ -75,7 +75,7 @@ class Model:
             role = "serves" if target == serves else "stands by" if target in NODES else "other"
             hits.append(Hit(at, action.fault, state, role, running))
             course.append(state)
-            taken = self._repertoire.taken(action, schedule.length)
+            taken = self._repertoire.footprint(action, schedule.length)
             in_force.append((taken.end if action.at is not None else at + (action.lasts or 3.0), action.fault))
             loses = target in NODES and any(target in cost.lost | cost.victims for cost in taken.costs)
             if loses and lost_at is None:
@@ -124,15 +124,15 @@ DEFECTS: dict[str, Callable[[list[Hit]], bool]] = {
 }
 
 
-def needed(how: str, seed: int, episodes: int, repertoire: Repertoire, alone: dict[str, Repertoire]) -> dict[str, int]:
+def needed(how: str, seed: int, episodes: int, repertoire: ScheduleGenerator, alone: dict[str, ScheduleGenerator]) -> dict[str, int]:
     """For each defect the episode that showed it first; ``episodes`` + 1 where none did."""
     model, guide = Model(repertoire), Guide() if how == "guided" else None
-    chance, found = Chance(seed, how), {}
+    chance, found = RandomStream(seed, how), {}
     pairs = [(one, other) for one in repertoire.names for other in repertoire.names]
-    pairs = chance.ordered(pairs) if how == "pairs" else pairs
+    pairs = chance.shuffled(pairs) if how == "pairs" else pairs
     for number in range(1, episodes + 1):
         drawn = chance.below(2**32)
-        schedule = guide.schedule(repertoire, drawn, LENGTH_S) if guide else repertoire.draw(drawn, LENGTH_S)
+        schedule = guide.schedule(repertoire, drawn, LENGTH_S) if guide else repertoire.generate(drawn, LENGTH_S)
         if how == "pairs":
             schedule = pair_of([alone[name] for name in pairs[(number - 1) % len(pairs)]], repertoire, drawn, LENGTH_S)
         hits, course = model.play(schedule)
@@ -145,22 +145,22 @@ def needed(how: str, seed: int, episodes: int, repertoire: Repertoire, alone: di
     return {name: found.get(name, episodes + 1) for name in DEFECTS}
 
 
-def pair_of(pair: Sequence[Repertoire], whole: Repertoire, seed: int, length: float) -> Schedule:
+def pair_of(pair: Sequence[ScheduleGenerator], whole: ScheduleGenerator, seed: int, length: float) -> Schedule:
     """A schedule of ``length`` s as those of ``whole``, with a fault of each of ``pair``, one shortly after the
     other."""
-    chance, at, actions = Chance(seed, "pair"), 5.0, []
+    chance, at, actions = RandomStream(seed, "pair"), 5.0, []
     for alone in pair:
-        drawn = [action for action in alone.draw(chance.below(2**32), length).actions if action.at is not None]
+        drawn = [action for action in alone.generate(chance.below(2**32), length).actions if action.at is not None]
         actions += [action.model_copy(update={"at": round(at, 1)}) for action in drawn[:1]]
         at += chance.between(0.5, 10.0)
-    return whole.draw(seed, length).with_actions(actions)
+    return whole.generate(seed, length).with_actions(actions)
 
 
 def main(arguments: Sequence[str]) -> int:
     """Prints the table."""
     repeats, episodes = (int(arguments[0]) if arguments else 10), (int(arguments[1]) if len(arguments) > 1 else 300)
-    repertoire = Repertoire(load_topology("web-iscsi"), load_profile("everything"), title="everything")
-    alone = {name: Repertoire(repertoire.topology, Profile(ground="any", faults={name: 1}))
+    repertoire = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), title="everything")
+    alone = {name: ScheduleGenerator(repertoire.topology, Profile(ground="any", faults={name: 1}))
              for name in repertoire.names}
     found = {how: [needed(how, seed, episodes, repertoire, alone) for seed in range(repeats)] for how in WAYS}
     print(f"episodes until first shown, median (95 % interval) of {repeats}; > {episodes}: not shown\n")

@@ -25,10 +25,10 @@ from functools import cached_property
 from itertools import pairwise, product
 from pathlib import Path
 
-from fenceline.chaos.confirm import Confirmation, ConfirmPlan
-from fenceline.chaos.crew import Crew
-from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.ledger import NAME, Ledger
+from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
+from fenceline.workers.pool import WorkerPool
+from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.campaign_store import NAME, CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import family, load_profile
@@ -48,7 +48,7 @@ _DRIVER, _PROFILE = "virtual", "everything"
 _NIGHT, _LENGTH_S = 1000, 45.0
 _PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang=900.0)
 #: The seeds of a night's episodes, in their order.
-_SEEDS = [seed for _, _, seed in map(Plan(topologies=("any",)).what, range(_NIGHT))]
+_SEEDS = [seed for _, _, seed in map(Plan(topologies=("any",)).episode_settings, range(_NIGHT))]
 
 
 @dataclass
@@ -84,12 +84,12 @@ class Mistake:
         return self._episode(next(number for number in self._by_likeness if number not in self.outcomes))
 
     @cached_property
-    def _repertoire(self) -> Repertoire:
-        return Repertoire(topology_of(self.shown, current_project().topologies), load_profile(_PROFILE),
+    def _repertoire(self) -> ScheduleGenerator:
+        return ScheduleGenerator(topology_of(self.shown, current_project().topologies), load_profile(_PROFILE),
                           self.shown.service, _PROFILE, self.shown.changes)
 
     def _episode(self, number: int) -> Schedule:
-        return self._repertoire.draw(_SEEDS[number], _LENGTH_S, _DRIVER)
+        return self._repertoire.generate(_SEEDS[number], _LENGTH_S, _DRIVER)
 
     @cached_property
     def _by_likeness(self) -> list[int]:
@@ -103,7 +103,7 @@ class Mistake:
 
     def _likeness(self, schedule: Schedule) -> float:
         """The more of the scenario's faults it has, one while the other is in force, and the less else, the higher."""
-        taken = [self._repertoire.taken(action, _LENGTH_S) for action in schedule.actions]
+        taken = [self._repertoire.footprint(action, _LENGTH_S) for action in schedule.actions]
 
         def worth(chosen: Sequence[tuple[int, float]]) -> float:
             places = [place for place, alike in chosen if alike]
@@ -119,7 +119,7 @@ class Mistake:
 
     def _alike(self, wanted: Action, action: Action) -> float:
         """0 for another fault that takes something else away; of the administrator's, which all stop a service, 1."""
-        needed, costs = (self._repertoire.taken(one, _LENGTH_S).costs[0] for one in (wanted, action))
+        needed, costs = (self._repertoire.footprint(one, _LENGTH_S).costs[0] for one in (wanted, action))
         is_named = action.fault == wanted.fault
         if needed == Impact():
             return 4.0 * is_named
@@ -150,17 +150,17 @@ def play(cases: list[Mistake], folder: Path, jobs: int) -> None:
     schedules = list({dump_schedule(one): one for one in (case.next_episode() for case in cases)}.values())
     plan = replace(_PLAN, episodes=len(schedules))
     own = folder / str(len(list(folder.glob(f"*/{NAME}"))))
-    with closing(Ledger(own, plan)) as ledger:
-        Confirmation(own, plan, ledger, Crew(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None,
+    with closing(CampaignStore(own, plan)) as ledger:
+        Confirmation(own, plan, ledger, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None,
                      None, reap_dead, say, origin="benchmarks.chaos_known_bad", schedules=schedules).run()
 
 
 def look_up(cases: list[Mistake], folder: Path) -> None:
     """Tells ``cases`` of all that was played below ``folder``."""
     for path in folder.glob(f"*/{NAME}"):
-        with closing(Ledger(path.parent, _PLAN)) as ledger:
+        with closing(CampaignStore(path.parent, _PLAN)) as ledger:
             played = [(parse_schedule(parse_yaml(entry.schedule), str(path)), entry.outcome)
-                      for entry in ledger.entries() if entry.outcome is not None]
+                      for entry in ledger.episodes() if entry.outcome is not None]
         for case, (schedule, outcome) in product(cases, played):
             case.take(schedule, outcome)
 

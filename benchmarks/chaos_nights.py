@@ -41,7 +41,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("nights", nargs="+", metavar="NAME=HISTORY", help="the histories that are compared")
     nights: dict[str, tuple[list[Hit], list[tuple[int, str]]]] = {}
-    for told in parser.parse_args().nights:
+    for told in parser.parse_args().campaign_count:
         name, _, path = told.partition("=")
         try:
             with sqlite3.connect(f"file:{Path(path)}?mode=ro", uri=True) as db:

@@ -30,11 +30,11 @@ from typing import Any
 
 from benchmarks.chaos_guidance import WAYS, pair_of
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.chance import Chance
-from fenceline.chaos.crew import Crew
-from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.guide import Guide
-from fenceline.chaos.ledger import Ledger
+from fenceline.chaos.random_stream import RandomStream
+from fenceline.workers.pool import WorkerPool
+from fenceline.generation.generator import ScheduleGenerator
+from fenceline.generation.guide import Guide
+from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import Profile
@@ -98,9 +98,9 @@ def struck(outcome: Outcome) -> set[str]:
 
 
 @cache
-def _repertoire(*faults: str) -> Repertoire:
+def _repertoire(*faults: str) -> ScheduleGenerator:
     profile = _PROFILE.model_copy(update={"faults": dict.fromkeys(faults, 1)}) if faults else _PROFILE
-    return Repertoire(load_changed(_TOPOLOGY, (), _CHANGES, "the benchmark"), profile, title="planted")
+    return ScheduleGenerator(load_changed(_TOPOLOGY, (), _CHANGES, "the benchmark"), profile, title="planted")
 
 
 @cache
@@ -108,7 +108,7 @@ def _singles() -> list[Schedule]:
     """Each fault as drawn, for as long as any, on each node."""
     found: dict[tuple[str, str], Schedule] = {}
     for seed in range(200):
-        schedule = _repertoire().draw(seed, _LENGTH_S, _DRIVER)
+        schedule = _repertoire().generate(seed, _LENGTH_S, _DRIVER)
         for action in schedule.actions[:1]:
             alone = action.model_copy(update={"lasts": action.lasts and _PROFILE.lasts[1]})
             node = action.parameters["node"].replace(SERVES_NOW, "rs-01")
@@ -116,10 +116,10 @@ def _singles() -> list[Schedule]:
     return [found[key] for key in sorted(found)]
 
 
-def first_found(ledger: Ledger) -> dict[str, int]:
+def first_found(ledger: CampaignStore) -> dict[str, int]:
     """For each defect that a night has found, with which episode, from 1."""
     found: dict[str, int] = {}
-    for entry in ledger.entries():
+    for entry in ledger.episodes():
         if entry.outcome is not None and entry.outcome.failed:
             found = dict.fromkeys(struck(entry.outcome), entry.number + 1) | found
     return found
@@ -133,13 +133,13 @@ class Night(Campaign):
     most: int = 0
 
     def _has_more(self, number: int) -> bool:
-        return number < self.most and len(first_found(self.ledger)) < len(DEFECTS)
+        return number < self.most and len(first_found(self.store)) < len(DEFECTS)
 
-    def _is_kept(self, number: int) -> bool:
+    def _needs_full_folder(self, number: int) -> bool:
         return True  # its consoles tell what struck
 
     def _schedule(self, number: int) -> Schedule:
-        found = first_found(self.ledger)
+        found = first_found(self.store)
         armed = [name for name in DEFECTS if name not in found]
         if self.way == _SINGLE:
             schedule = _singles()[number]
@@ -147,9 +147,9 @@ class Night(Campaign):
             armed = [DEFECTS[number]]
             schedule = _singles()[0].with_actions(_SHOWN_BY[DEFECTS[number]])
         elif self.way == "pairs":
-            pairs = Chance(self.plan.seed, "pairs").ordered(list(product(_repertoire().names, repeat=2)))
+            pairs = RandomStream(self.plan.seed, "pairs").shuffled(list(product(_repertoire().names, repeat=2)))
             schedule = pair_of([_repertoire(name) for name in pairs[number % len(pairs)]], _repertoire(),
-                               self.plan.what(number)[2], _LENGTH_S)
+                               self.plan.episode_settings(number)[2], _LENGTH_S)
         else:
             schedule = super()._schedule(number)
         return schedule.model_copy(update={"changes": planted(armed), "topology_key": None, "driver": _DRIVER})
@@ -162,8 +162,8 @@ def _plan(night: int) -> Plan:
 def play(way: str, night: int, episodes: int, output: Path) -> None:
     """Plays the ``night`` of this number in one ``way``, or what is left of it."""
     folder, plan = output / f"{way}-{night}", _plan(night)
-    with closing(Ledger(folder, plan)) as ledger:
-        Night(folder, plan, ledger, Crew(worker_command(_DRIVER, folder / "history.sqlite"), 1),
+    with closing(CampaignStore(folder, plan)) as ledger:
+        Night(folder, plan, ledger, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), 1),
               lambda *_: _repertoire(), Guide() if way == "guided" else None, reap_dead, say,
               origin="benchmarks.chaos_planted", way=way, most=episodes).run()
 
@@ -178,9 +178,9 @@ def _median(values: Sequence[float], most: int) -> str:
 
 def tell(output: Path) -> int:
     """Prints what the nights in ``output`` came to; returns the exit status."""
-    nights = {way: [Ledger(folder, _plan(int(folder.name.partition("-")[2]))) for folder in output.glob(f"{way}-*")]
+    nights = {way: [CampaignStore(folder, _plan(int(folder.name.partition("-")[2]))) for folder in output.glob(f"{way}-*")]
               for way in _ALL}
-    played = {way: [entry.outcome for one in each for entry in one.entries() if entry.outcome]
+    played = {way: [entry.outcome for one in each for entry in one.episodes() if entry.outcome]
               for way, each in nights.items()}
     wrong = [f"{outcome.verdict}, of {way} faults: {', '.join(struck(outcome))}: {outcome.folder}"
              for way, outcomes in played.items() for outcome in outcomes
@@ -195,7 +195,7 @@ def tell(output: Path) -> int:
     found = {way: [{name: at for name, at in one.items() if at <= most} for one in each] for way, each in found.items()}
     rows = {name: [_median([one.get(name, math.inf) for one in found[way]], most) for way in ways] for name in DEFECTS}
     rows[f"found within {most}, of {len(DEFECTS)}"] = [", ".join(str(len(one)) for one in found[way]) for way in ways]
-    rows["minutes an episode"] = [f"{sum(one.spent for one in nights[way]) / 60 / len(played[way]):.2f}"
+    rows["minutes an episode"] = [f"{sum(one.elapsed_s for one in nights[way]) / 60 / len(played[way]):.2f}"
                                   for way in ways]
     print(f"| episodes until found: median (95 % interval) | {' | '.join(ways)} |\n|---|{'---|' * len(ways)}")
     for name, cells in rows.items():

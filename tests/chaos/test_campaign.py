@@ -16,18 +16,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.chaos import crew
+from fenceline.workers import pool
 from fenceline.chaos.campaign import EPISODES, Campaign
-from fenceline.chaos.crew import Crew
-from fenceline.chaos.disk import keep_within, size, trim
-from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.guide import Guide
-from fenceline.chaos.ledger import Ledger, NoCampaign
-from fenceline.chaos.memory import remembered
-from fenceline.chaos.night import junit, take_stock
-from fenceline.chaos.nightallure import write_allure
-from fenceline.chaos.nightpage import page_of
-from fenceline.chaos.outcome import Outcome, outcome_of_json, outcome_to_json
+from fenceline.workers.pool import WorkerPool
+from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
+from fenceline.generation.generator import ScheduleGenerator
+from fenceline.generation.guide import Guide
+from fenceline.chaos.campaign_store import CampaignStore, CampaignFileError
+from fenceline.chaos.history import open_chaos_history
+from fenceline.results.summary import junit, summarize
+from fenceline.results.allure import write_allure
+from fenceline.results.page import campaign_page
+from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.worker import keep
@@ -42,8 +42,8 @@ PLAN = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=
 
 
 @functools.cache
-def repertoire(topology: str, profile: str) -> Repertoire:
-    return Repertoire(load_topology(topology), load_profile(profile), title=profile)
+def repertoire(topology: str, profile: str) -> ScheduleGenerator:
+    return ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile)
 
 
 class Night:
@@ -56,9 +56,9 @@ class Night:
         self.script.write_text(json.dumps(script or {}))
         self.lines: list[str] = []
         self.reaped = 0
-        self.ledger = Ledger(folder, plan)
-        crew = Crew((sys.executable, "-m", "tests.chaos.fakeworker", str(self.script)), plan.clusters)
-        self.campaign = Campaign(folder, plan, self.ledger, crew, repertoire, say=self.lines.append,
+        self.ledger = CampaignStore(folder, plan)
+        crew = WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(self.script)), plan.clusters)
+        self.campaign = Campaign(folder, plan, self.ledger, crew, repertoire, log_progress=self.lines.append,
                                  reap=self._reap, **more)
 
     def _reap(self) -> None:
@@ -91,7 +91,7 @@ def test_the_same_plan_plays_the_same_schedules(tmp_path):
     for name in ("one", "other"):
         night = Night(tmp_path / name)
         night.run()
-        texts.append([entry.schedule for entry in night.ledger.entries()])
+        texts.append([entry.schedule for entry in night.ledger.episodes()])
     assert texts[0] == texts[1] and len(set(texts[0])) == 6
 
 
@@ -114,10 +114,10 @@ def test_one_that_hangs_is_ended_by_the_watchdog(tmp_path):
 def test_an_episode_that_waits_for_a_cpu_does_not_hang(monkeypatch, took, hangs):
     """Seen: three in a row were ended as hanging, on a CPU that a soak had nearly for itself."""
     waited = 95 if took < 200 else 10**6  # of many tasks together it may be any time
-    monkeypatch.setattr(crew, "waited_ns", lambda tasks: {name: {1: waited * 10**9} for name in tasks})
-    hand = crew._Hand(SimpleNamespace(pid=1), SimpleNamespace(within=20.0), HOST_CLOCK.now() - took,
-                      waited={"": {1: 5 * 10**9}})
-    assert hand.hangs() is hangs
+    monkeypatch.setattr(pool, "waited_ns", lambda tasks: {name: {1: waited * 10**9} for name in tasks})
+    hand = pool._WorkerState(SimpleNamespace(pid=1), SimpleNamespace(within=20.0), HOST_CLOCK.now() - took,
+                      initial_cpu_wait={"": {1: 5 * 10**9}})
+    assert hand.is_overdue() is hangs
 
 
 def test_workers_that_all_die_end_it(tmp_path):
@@ -146,22 +146,22 @@ def test_after_kill_9_it_goes_on_where_it_was(tmp_path):
             continue
     before = {number: count for number, count in Counter(night.played).items()}
     again = Night(folder, {"takes": 0.0})
-    done = {entry.number: entry.outcome for entry in again.ledger.entries() if entry.outcome is not None}
+    done = {entry.number: entry.outcome for entry in again.ledger.episodes() if entry.outcome is not None}
     assert done and len(done) < 6
-    schedules = {entry.number: entry.schedule for entry in again.ledger.entries()}
+    schedules = {entry.number: entry.schedule for entry in again.ledger.episodes()}
     found = again.run()
     assert [outcome.verdict for outcome in found] == [Verdict.PASS] * 6
     after = Counter(again.played)
     assert all(after[number] == before[number] for number in done), "what has an outcome is not played again"
     assert after[3] == before[3] + 1 and again.reaped == 1
-    assert all(entry.schedule == schedules.get(entry.number, entry.schedule) for entry in again.ledger.entries())
+    assert all(entry.schedule == schedules.get(entry.number, entry.schedule) for entry in again.ledger.episodes())
 
 
 def go_on(folder) -> None:
     """In a process of its own: the campaign in ``folder``."""
-    ledger = Ledger(folder, PLAN)
-    crew = Crew((sys.executable, "-m", "tests.chaos.fakeworker", str(folder / "script.json")), 2)
-    Campaign(folder, PLAN, ledger, crew, repertoire, say=lambda line: print(line, flush=True)).run()
+    ledger = CampaignStore(folder, PLAN)
+    crew = WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(folder / "script.json")), 2)
+    Campaign(folder, PLAN, ledger, crew, repertoire, log_progress=lambda line: print(line, flush=True)).run()
 
 
 def test_an_outcome_that_was_kept_and_not_written_down_counts(tmp_path):
@@ -173,33 +173,33 @@ def test_an_outcome_that_was_kept_and_not_written_down_counts(tmp_path):
 
 
 def test_an_outcome_is_counted_once(tmp_path):
-    ledger = Ledger(tmp_path, PLAN)
+    ledger = CampaignStore(tmp_path, PLAN)
     ledger.begin(0, "x", "now")
     assert ledger.end(0, Outcome(Verdict.PASS, "a"), 1.0) and not ledger.end(0, Outcome(Verdict.FAIL, "b"), 1.0)
-    assert [entry.outcome.reason for entry in ledger.entries()] == ["a"]
+    assert [entry.outcome.reason for entry in ledger.episodes()] == ["a"]
 
 
 def test_the_time_that_was_spent_counts_over_sessions(tmp_path):
     plan = PLAN.model_copy(update={"time": 10.0, "episodes": 0})
-    first = Ledger(tmp_path, plan)
-    first.spend(9.0)
+    first = CampaignStore(tmp_path, plan)
+    first.add_elapsed(9.0)
     first.close()
-    again = Ledger(tmp_path, plan)
-    assert again.spent == 9.0
-    again.spend(2.0)
+    again = CampaignStore(tmp_path, plan)
+    assert again.elapsed_s == 9.0
+    again.add_elapsed(2.0)
     again.close()
     night = Night(tmp_path, plan=plan)
     assert night.run() == []
 
 
 def test_another_plan_is_refused(tmp_path):
-    Ledger(tmp_path, PLAN).close()
-    with pytest.raises(NoCampaign, match="begun with another plan"):
-        Ledger(tmp_path, PLAN.model_copy(update={"seed": 9}))
+    CampaignStore(tmp_path, PLAN).close()
+    with pytest.raises(CampaignFileError, match="begun with another plan"):
+        CampaignStore(tmp_path, PLAN.model_copy(update={"seed": 9}))
     (tmp_path / "bad").mkdir()
     (tmp_path / "bad" / "campaign.sqlite").write_text("no database at all, but long enough to be looked at as one" * 50)
-    with pytest.raises(NoCampaign, match="not a usable campaign"):
-        Ledger(tmp_path / "bad", PLAN)
+    with pytest.raises(CampaignFileError, match="not a usable campaign"):
+        CampaignStore(tmp_path / "bad", PLAN)
 
 
 def test_only_the_figures_of_what_passed_are_kept(tmp_path):
@@ -214,9 +214,9 @@ def test_the_budget_of_the_disk_is_kept_to_and_the_first_of_each_kind_goes_last(
     night = Night(tmp_path / "night", {str(number): "fail" for number in range(6)},
                   PLAN.model_copy(update={"disk": 22_000}))
     night.run()
-    assert size(night.folder / EPISODES) <= 22_000
+    assert size_bytes(night.folder / EPISODES) <= 22_000
     kept = {path.parent.parent.name for path in night.folder.glob(f"{EPISODES}/*/run/events.jsonl")}
-    first = next(entry.number for entry in night.ledger.entries() if entry.outcome.failed)
+    first = next(entry.number for entry in night.ledger.episodes() if entry.outcome.failed)
     assert f"{first:05d}" in kept and len(kept) < 6
     assert any("the disk's budget" in line for line in night.lines)
 
@@ -226,7 +226,7 @@ def test_what_is_small_stays_before_all_goes(tmp_path):
         (tmp_path / name).mkdir()
         (tmp_path / name / "events.jsonl").write_text("x" * 1000)
         (tmp_path / name / "verdict.json").write_text("y" * 100)
-    assert list(keep_within(tmp_path, 1200, ["a", "b"])) == ["a"]
+    assert list(enforce_limit(tmp_path, 1200, ["a", "b"])) == ["a"]
     assert (tmp_path / "a" / "verdict.json").exists() and (tmp_path / "b" / "events.jsonl").exists()
     console = tmp_path / "b" / "consoles" / "n1.log"
     console.parent.mkdir()
@@ -251,9 +251,9 @@ def test_a_guided_one_learns_and_goes_on_with_what_it_has_learned(tmp_path):
 def stock(tmp_path, name: str, script: dict):
     night = Night(tmp_path / name, script)
     night.run()
-    with remembered(tmp_path / "history.sqlite") as memory:
-        found = take_stock(name, list(night.ledger.entries()), memory)
-        return found, page_of(found, memory, night.folder)
+    with open_chaos_history(tmp_path / "history.sqlite") as memory:
+        found = summarize(name, list(night.ledger.episodes()), memory)
+        return found, campaign_page(found, memory, night.folder)
 
 
 def test_findings_are_new_then_known_then_gone(tmp_path):
@@ -262,7 +262,7 @@ def test_findings_are_new_then_known_then_gone(tmp_path):
         ("single mount | fencing | stun + hang", 2, True), ("single mount | fencing | stun + power-off", 1, True)]
     assert first.status == 1 and page.index("Findings") < page.index("Coverage") < page.index("Episodes")
     second, page = stock(tmp_path, "night-2", {"3": "fail"})
-    assert [(one.is_new, one.first, one.nights) for one in second.findings] == [(False, "night-1", 2)]
+    assert [(one.is_new, one.first, one.campaign_count) for one in second.findings] == [(False, "night-1", 2)]
     assert [one.kind for one in second.gone] == ["single mount | fencing | stun + power-off"]
     assert second.status == 0 and ">gone<" in page and ">known<" in page
     third, _ = stock(tmp_path, "night-3", {})
@@ -289,9 +289,9 @@ def test_too_little_is_told(tmp_path):
     night = Night(tmp_path / "night", {str(number): "die" for number in (0, 3)}, PLAN.model_copy(
         update={"episodes": 1, "least": 1}))
     night.run()
-    with remembered(tmp_path / "history.sqlite") as memory:
-        found = take_stock("night", list(night.ledger.entries()), memory)
-    assert found.status == 3 and found.too_little == (
+    with open_chaos_history(tmp_path / "history.sqlite") as memory:
+        found = summarize("night", list(night.ledger.episodes()), memory)
+    assert found.status == 3 and found.inconclusive_reason == (
         "0 of 1 episodes passed or failed; at least 1 were wanted (1 BROKEN)")
 
 
@@ -303,8 +303,8 @@ def test_an_episode_that_was_cut_off_is_counted_as_that(tmp_path):
 
 def test_nothing_is_gone_from_a_topology_that_was_not_played(tmp_path):
     stock(tmp_path, "night-1", {"1": "fail"})
-    with remembered(tmp_path / "history.sqlite") as memory:
-        assert memory.findings() and take_stock("night-2", [], memory).gone == ()
+    with open_chaos_history(tmp_path / "history.sqlite") as memory:
+        assert memory.findings() and summarize("night-2", [], memory).vanished == ()
 
 
 def test_junit_counts_them(tmp_path):
@@ -347,9 +347,9 @@ def test_allure_has_a_night_once_though_it_is_written_again(tmp_path):
 def test_outcomes_are_read_back():
     outcome = Outcome(Verdict.FAIL, "x", ("single mount",), "f", 2, (("steady", "stun", "serves", "hang+power-off"),),
                       ("steady",), (1.5,), 2.0, 3.0, "fencing", ("stun",))
-    assert outcome_of_json(outcome_to_json(outcome)) == outcome
+    assert outcome_from_json(outcome_to_json(outcome)) == outcome
     with pytest.raises(ValueError, match="not an outcome"):
-        outcome_of_json("{}")
+        outcome_from_json("{}")
 
 
 # --- plans ------------------------------------------------------------------------------------------------------------
@@ -357,9 +357,9 @@ def test_outcomes_are_read_back():
 
 def test_a_plan_takes_turns_and_follows_from_its_seed():
     plan = Plan(topologies=("a", "b"), profiles={"x": 1, "y": 1}, block=2, seed=1)
-    assert [plan.what(number)[0] for number in range(6)] == ["a", "a", "b", "b", "a", "a"]
-    assert {plan.what(number)[1] for number in range(30)} == {"x", "y"}
-    assert plan.what(3) == plan.what(3) and plan.what(3)[2] != plan.what(4)[2]
+    assert [plan.episode_settings(number)[0] for number in range(6)] == ["a", "a", "b", "b", "a", "a"]
+    assert {plan.episode_settings(number)[1] for number in range(30)} == {"x", "y"}
+    assert plan.episode_settings(3) == plan.episode_settings(3) and plan.episode_settings(3)[2] != plan.episode_settings(4)[2]
 
 
 @pytest.mark.parametrize(("text", "place"), [

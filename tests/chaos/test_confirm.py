@@ -7,12 +7,12 @@ import sys
 
 import pytest
 
-from fenceline.chaos.confirm import ConfirmPlan, first_of_each
-from fenceline.chaos.crew import Crew
-from fenceline.chaos.ledger import Ledger
-from fenceline.chaos.memory import remembered
-from fenceline.chaos.night import take_stock
-from fenceline.chaos.nightpage import page_of
+from fenceline.chaos.confirmation import ConfirmPlan, first_episode_per_finding
+from fenceline.workers.pool import WorkerPool
+from fenceline.chaos.campaign_store import CampaignStore
+from fenceline.chaos.history import open_chaos_history
+from fenceline.results.summary import summarize
+from fenceline.results.page import campaign_page
 from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.cli.commands.nightly import confirm, write_night
 from tests.chaos.test_campaign import PLAN, Night
@@ -35,7 +35,7 @@ def again_on(night: Night, driver: str, script: dict, times: int = 2) -> dict:
     path = night.folder / f"{driver}.json"
     path.write_text(json.dumps(script))
     said: dict = {}
-    confirm(night.folder, PLAN, night.ledger, Crew((sys.executable, "-m", "tests.chaos.fakeworker", str(path)), 2),
+    confirm(night.folder, PLAN, night.ledger, WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(path)), 2),
             driver, times, said)
     return said
 
@@ -45,7 +45,7 @@ def test_the_first_of_each_kind_is_played_again_and_what_broke_is_counted(tmp_pa
     said = again_on(night, "uml", {"0": "fail", "2": "fail", "3": "fail"})
     first, second = "single mount | fencing | stun + hang", "single mount | fencing | stun + power-off"
     assert said == {("web-iscsi", first): "uml: 1 of 2", ("web-iscsi", second): "uml: 2 of 2"}
-    again = list(Ledger(night.folder / "again-uml", ConfirmPlan("uml", 1, 1, 1)).entries())
+    again = list(CampaignStore(night.folder / "again-uml", ConfirmPlan("uml", 1, 1, 1)).episodes())
     assert len(again) == 4 and all("driver: uml" in entry.schedule for entry in again)
 
 
@@ -65,16 +65,16 @@ def test_what_was_played_again_is_not_played_a_third_time(tmp_path):
 def test_nothing_found_nothing_is_played(tmp_path):
     night = Night(tmp_path / "night")
     night.run()
-    assert not first_of_each(night.ledger.entries()) and again_on(night, "uml", {}) == {}
+    assert not first_episode_per_finding(night.ledger.episodes()) and again_on(night, "uml", {}) == {}
     assert not (night.folder / "again-uml").exists()
 
 
 def test_the_page_and_the_last_lines_tell_it(tmp_path, capsys):
     night = found_night(tmp_path / "night")
     said = again_on(night, "uml", {"0": "fail"})
-    with remembered(tmp_path / "history.sqlite") as memory:
-        stock = take_stock("night", list(night.ledger.entries()), memory, again=said)
-        assert "<td>uml: 1 of 2</td>" in page_of(stock, memory, night.folder)
+    with open_chaos_history(tmp_path / "history.sqlite") as memory:
+        stock = summarize("night", list(night.ledger.entries()), memory, confirmations=said)
+        assert "<td>uml: 1 of 2</td>" in campaign_page(stock, memory, night.folder)
     write_night(night.folder, night.ledger, tmp_path / "history.sqlite", 1, said)
     assert "played again, uml: 1 of 2" in capsys.readouterr().out
 

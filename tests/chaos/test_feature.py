@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.feature import Found, feature_text, said
+from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.feature_writer import FailingSchedule, feature_text, injection_step
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import SERVES_NOW, parse_schedule, resolved
 from fenceline.chaos.sentence import Speaker
@@ -49,13 +49,13 @@ def test_what_is_said_means_what_was_drawn(topology):
     about = load_topology(topology)
     service = next(iter(about.services))
     speaker = Speaker(about, service)
-    repertoire = Repertoire(about, load_profile("everything"))
+    repertoire = ScheduleGenerator(about, load_profile("everything"))
     own, count = 0, 0
     for seed in range(12):
-        for action in repertoire.draw(seed, 90).actions:
+        for action in repertoire.generate(seed, 90).actions:
             for serving in about.preferred_nodes(service)[:2]:
                 echo = Echo(about, service, serving)
-                sentence = said(action, speaker)
+                sentence = injection_step(action, speaker)
                 step_for(echo, sentence)()
                 wanted = make_fault(action.fault, **resolved(action.fault, action.parameters, echo.node))
                 assert [asdict(one) for one in echo.injected] == [asdict(wanted)], sentence
@@ -73,7 +73,7 @@ def test_a_feature_says_it_all(web):
         {"fault": "power-off", "with": {"node": SERVES_NOW}, "after": "node rs-02 starts to mount", "delay": 0.2,
          "for": 5},
         {"fault": "reset", "with": {"node": "rs-01"}, "at": 20, "for": 3}]}, "x")
-    assert feature_text(Found(schedule, "single mount", "3 of 5 (23 to 88 %)"), web, ["night of 1 May"]) == f'''\
+    assert feature_text(FailingSchedule(schedule, "single mount", "3 of 5 (23 to 88 %)"), web, ["night of 1 May"]) == f'''\
 # night of 1 May
 # breaks in 3 of 5 (23 to 88 %) runs; schedule {schedule.key}
 Feature: Found by chaos on web-iscsi
@@ -103,9 +103,9 @@ Feature: Found by chaos on web-iscsi
 
 
 def test_every_line_of_a_feature_is_a_step(web):
-    repertoire = Repertoire(web, load_profile("everything"))
+    repertoire = ScheduleGenerator(web, load_profile("everything"))
     for seed in range(5):
-        text = feature_text(Found(repertoire.draw(seed, 60), "liveness at the end", "1 of 1"), web)
+        text = feature_text(FailingSchedule(repertoire.generate(seed, 60), "liveness at the end", "1 of 1"), web)
         for line in text.splitlines():
             word, _, sentence = line.strip().partition(" ")
             if word in ("When", "And"):

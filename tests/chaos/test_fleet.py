@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.crew import Order
-from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.ledger import Ledger
+from fenceline.workers.pool import Job
+from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import load_profile
 from fenceline.core.errors import HostError
@@ -50,8 +50,8 @@ asyncio.run(go())
 
 
 @functools.cache
-def repertoire(topology: str, profile: str) -> Repertoire:
-    return Repertoire(load_topology(topology), load_profile(profile), title=profile)
+def repertoire(topology: str, profile: str) -> ScheduleGenerator:
+    return ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile)
 
 
 @pytest.fixture
@@ -94,7 +94,7 @@ def test_no_episode_is_lost_and_none_counted_twice_though_workers_die(scheduler,
     first, second, _ = (workers(name, script) for name in ("one", "two", "three"))
     plan = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, seed=4, episodes=24,
                 guided=False)
-    ledger = Ledger(tmp_path / "night", plan)
+    ledger = CampaignStore(tmp_path / "night", plan)
     said: list[str] = []
 
     def say(line: str) -> None:
@@ -104,7 +104,7 @@ def test_no_episode_is_lost_and_none_counted_twice_though_workers_die(scheduler,
             os.killpg(first.pid, signal.SIGKILL)
         if done == 8:
             os.killpg(second.pid, signal.SIGSTOP)
-    found = Campaign(tmp_path / "night", plan, ledger, Fleet(scheduler, IDENTITY, say), repertoire, say=say).run()
+    found = Campaign(tmp_path / "night", plan, ledger, Fleet(scheduler, IDENTITY, say), repertoire, log_progress=say).run()
     assert [outcome.verdict for outcome in found] == [Verdict.PASS] * 24
     assert sum(line.startswith("episode") for line in said) == 24
     assert len(list((tmp_path / "night" / "episodes").glob("*/run/schedule.yaml"))) == 24
@@ -144,11 +144,11 @@ class _LostResult:
 def test_a_result_that_died_with_its_worker_is_waited_for(scheduler, tmp_path):
     fleet = Fleet(scheduler, IDENTITY)
     future = _LostResult()
-    order = Order(1, "web-iscsi", "", tmp_path, "here", 60.0)
+    order = Job(1, "web-iscsi", "", tmp_path, "here", 60.0)
     assert fleet._take(future, order) is None
     assert future.asked_again == 1
     future.status = "cancelled"
-    assert fleet._take(future, order).gone
+    assert fleet._take(future, order).has_exited
     fleet.close()
 
 
@@ -161,7 +161,7 @@ def test_a_worker_that_runs_something_else_is_refused(scheduler, workers, tmp_pa
     said: list[str] = []
     fleet = Fleet(scheduler, IDENTITY, said.append)
     fleet._client.wait_for_workers(2, timeout=PATIENCE)
-    Campaign(tmp_path / "night", plan, Ledger(tmp_path / "night", plan), fleet, repertoire).run()
+    Campaign(tmp_path / "night", plan, CampaignStore(tmp_path / "night", plan), fleet, repertoire).run()
     refused, = (line for line in said if "refused" in line)
     assert "the worker other" in refused and "its code is xyz, here it is abc" in refused
     assert {line.split()[2] for line in script.with_suffix(".played").read_text().splitlines()}.__len__() == 1

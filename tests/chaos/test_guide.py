@@ -7,9 +7,9 @@ from collections import Counter
 import pytest
 
 from benchmarks.chaos_guidance import Model
-from fenceline.chaos.draw import Hit, Repertoire
-from fenceline.chaos.guide import Guide
-from fenceline.chaos.memory import remembered
+from fenceline.generation.generator import Hit, ScheduleGenerator
+from fenceline.generation.guide import Guide
+from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.schedule import dump_schedule
@@ -21,7 +21,7 @@ STEADY, FENCING = Hit("steady", "stun", "serves"), Hit("fencing", "stun", "serve
 
 @pytest.fixture
 def repertoire(web):
-    return Repertoire(web, load_profile("everything"), title="everything")
+    return ScheduleGenerator(web, load_profile("everything"), title="everything")
 
 
 def test_what_was_hit_often_is_worth_less():
@@ -44,12 +44,12 @@ def test_guided_schedules_hit_other_states_than_rest(repertoire):
     guide = Guide(Counter({STEADY: 50}))
     seeds = range(200)  # fewer are too much a matter of chance
     guided = [guide.schedule(repertoire, seed, 60) for seed in seeds]
-    assert rare(guided) > 1.5 * rare([repertoire.draw(seed, 60) for seed in seeds])
+    assert rare(guided) > 1.5 * rare([repertoire.generate(seed, 60) for seed in seeds])
 
 
 def test_guided_schedules_wait_for_no_take_over_that_nothing_in_them_begins(web):
-    harmless = Repertoire(web, Profile(ground="any", faults={"config-change": 1, "dns-gone": 1}, anchored=1))
-    assert any(action.after for seed in range(20) for action in harmless.draw(seed, 60).actions)
+    harmless = ScheduleGenerator(web, Profile(ground="any", faults={"config-change": 1, "dns-gone": 1}, anchored=1))
+    assert any(action.after for seed in range(20) for action in harmless.generate(seed, 60).actions)
     assert not any(action.after for seed in range(20) for action in Guide().schedule(harmless, seed, 60).actions)
 
 
@@ -59,16 +59,16 @@ def test_the_same_seed_and_memory_give_the_same_schedule(repertoire):
 
 
 def test_a_new_course_is_grown_from_and_a_known_one_is_not(repertoire):
-    guide, base = Guide(), repertoire.draw(1, 60)
+    guide, base = Guide(), repertoire.generate(1, 60)
     assert guide.learn(base, [("steady", "stun", "serves", "")], ["steady", "fencing"])
-    assert not guide.learn(repertoire.draw(2, 60), [], ["steady", "fencing"])
+    assert not guide.learn(repertoire.generate(2, 60), [], ["steady", "fencing"])
     grown = [schedule for seed in range(12) if (schedule := guide.schedule(repertoire, seed, 60)).actions[:1]
              == base.actions[:1]]
     assert 2 <= len(grown) <= 10  # half of them
 
 
 def test_nothing_is_grown_while_every_course_is_new(repertoire):
-    guide, bases = Guide(), [repertoire.draw(seed, 60) for seed in (101, 102)]
+    guide, bases = Guide(), [repertoire.generate(seed, 60) for seed in (101, 102)]
     for base, state in zip(bases, ("fencing", "degraded"), strict=True):
         assert guide.learn(base, [], ["steady", state])
     assert not any(guide.schedule(repertoire, seed, 60).actions[0] == base.actions[0]
@@ -76,8 +76,8 @@ def test_nothing_is_grown_while_every_course_is_new(repertoire):
 
 
 def test_what_is_grown_is_not_the_same_again(repertoire):
-    base = repertoire.draw(1, 20)
-    assert all(repertoire.grow(base, seed).actions != base.actions for seed in range(20))
+    base = repertoire.generate(1, 20)
+    assert all(repertoire.mutate(base, seed).actions != base.actions for seed in range(20))
 
 
 def test_what_was_aimed_at_is_worth_less_though_it_was_never_hit(repertoire):
@@ -87,16 +87,16 @@ def test_what_was_aimed_at_is_worth_less_though_it_was_never_hit(repertoire):
 
 
 def test_it_is_remembered(tmp_path, repertoire):
-    path, base = tmp_path / "history.sqlite", repertoire.draw(1, 60)
+    path, base = tmp_path / "history.sqlite", repertoire.generate(1, 60)
     outcome = Outcome(Verdict.PASS, "kept", folder="/a", hits=(("fencing", "stun", "serves", "disk-full+hang"),),
                       course=("steady", "fencing"))
-    with remembered(path) as memory:
+    with open_chaos_history(path) as memory:
         assert memory.learn(base, outcome, "2026-01-01")
         assert not memory.learn(base, outcome, "2026-01-01"), "one episode counts once"
-    with remembered(path) as memory:
+    with open_chaos_history(path) as memory:
         assert memory.hits("web-iscsi") == {Hit("fencing", "stun", "serves", ("disk-full", "hang")): 1}
-        assert memory.hits("ledger-drbd") == {} and memory.triples() == {("fencing", "stun", "serves"): 1}
-        assert memory.courses("web-iscsi") == [(base, 1)] and memory.courses("ledger-drbd") == []
+        assert memory.hits("ledger-drbd") == {} and memory.hit_counts() == {("fencing", "stun", "serves"): 1}
+        assert memory.corpus("web-iscsi") == [(base, 1)] and memory.corpus("ledger-drbd") == []
 
 
 # --- coverage ---------------------------------------------------------------------------------------------------------
@@ -119,7 +119,7 @@ def test_coverage_is_drawn():
 
 
 def test_in_a_take_over_guided_actions_aim_at_the_node_that_is_there(web):
-    few = Repertoire(web, Profile(ground="any", faults={"power-off": 1, "dns-gone": 1}, anchored=1))
+    few = ScheduleGenerator(web, Profile(ground="any", faults={"power-off": 1, "dns-gone": 1}, anchored=1))
     aimed = [one.actions[1] for seed in range(60) if len((one := Guide().schedule(few, seed, 20)).actions) > 1
              and one.actions[0].fault == "power-off" and "rs-02" in (one.actions[1].after or "")
              and one.actions[0].parameters["node"] != "rs-02" and sum(a.fault == "power-off" for a in one.actions) == 1]
@@ -127,12 +127,12 @@ def test_in_a_take_over_guided_actions_aim_at_the_node_that_is_there(web):
 
 
 def test_guided_schedules_have_more_orders_of_two_faults(web):
-    few = Repertoire(web, Profile(ground="any", faults=dict.fromkeys(("reset", "standby", "dns-gone", "clock-step",
+    few = ScheduleGenerator(web, Profile(ground="any", faults=dict.fromkeys(("reset", "standby", "dns-gone", "clock-step",
                                                                       "service-kill", "stun"), 1)))
 
     def orders(schedules) -> int:
-        return len({(before, hit.fault, hit.role) for one in schedules for hit in few.expected(one)
-                    for before in hit.after})
+        return len({(before, hit.fault, hit.role) for one in schedules for hit in few.predicted_hits(one)
+                    for before in hit.earlier_faults})
     guide = Guide()
     assert orders([guide.schedule(few, seed, 40) for seed in range(15)]) > orders(
-        [few.draw(seed, 40) for seed in range(15)])
+        [few.generate(seed, 40) for seed in range(15)])

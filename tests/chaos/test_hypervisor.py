@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from fenceline.chaos.crew import Order
+from fenceline.workers.pool import Job
 from fenceline.chaos.fleet import packed
 from fenceline.chaos.hypervisor import Hypervisor
 from tests.chaos.test_spread import FAILS
@@ -23,7 +23,7 @@ _THERE = f"""\
 import sys
 sys.path.insert(0, {str(ROOT)!r})
 from fenceline.chaos.hypervisor import serve
-from fenceline.chaos.identity import identity
+from fenceline.workers.identity import identity
 assert sys.argv[1:] == ["worker", "-"], sys.argv
 serve({{**identity(), **CHANGES}}, sys.stdin, sys.stdout)
 """
@@ -92,11 +92,11 @@ def test_what_comes_back_and_can_t_be_written_is_told_and_the_next_order_is_take
     try:
         told = []
         for number, folder in enumerate((there / "no-folder", tmp_path / "kept")):
-            host.give(0, Order(number, "f.feature", "{}", folder, "pytest", 9))
+            host.give(0, Job(number, "f.feature", "{}", folder, "pytest", 9))
             told.append(host.news(PATIENCE))
     finally:
         host.close()
-    assert told[0].gone and told[0].say.startswith("what came back can't be kept: ") and "no-folder" in told[0].say
+    assert told[0].has_exited and told[0].text.startswith("what came back can't be kept: ") and "no-folder" in told[0].text
     assert told[1].outcome == "played" and host.free == [0]
 
 

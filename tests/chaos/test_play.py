@@ -10,8 +10,8 @@ from typing import Any, ClassVar
 
 import pytest
 
-from fenceline.chaos.episode import Stage
-from fenceline.chaos.memory import remembered
+from fenceline.chaos.episode import EpisodeRunner
+from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.play import Player, play_chaos
 from fenceline.chaos.schedule import SCHEDULE, ScheduleError, load_schedule, parse_schedule
 from fenceline.cluster.cluster import ClusterOptions
@@ -230,21 +230,21 @@ def test_an_episode_is_a_run_whose_verdict_says_what_was_proven(tickle, tmp_path
     """The pool's, the scene's and the judge's own path, on machines that are fakes: nobody asks them anything."""
     monkeypatch.setattr("fenceline.scenario.pool.Cluster", FakeCluster)
     lines: list[str] = []
-    scene = Stage(ClusterPool(ClusterOptions("uml"), Progress(lines.append)), tmp_path / "runs",
+    scene = EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(lines.append)), tmp_path / "runs",
                   history=tmp_path / "history.sqlite")
-    outcome = scene.play(schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}), "a test")
+    outcome = scene.run(schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}), "a test")
     assert outcome.verdict is Verdict.INVALID and "no client asked" in outcome.reason
     assert outcome.confirmed == 1 and [hit[1] for hit in outcome.hits] == ["tickle"]
     folder = Path(outcome.folder)
     assert load_schedule(folder / SCHEDULE).actions[0].fault == "tickle" and (folder / "verdict.json").exists()
-    with remembered(tmp_path / "history.sqlite") as memory:
+    with open_chaos_history(tmp_path / "history.sqlite") as memory:
         assert [row[3] for row in memory.episodes()] == ["INVALID"]
 
 
 def test_a_schedule_that_does_not_fit_builds_nothing(tmp_path, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.pool.Cluster", None)
     with pytest.raises(ScheduleError, match="no node 'rs-09'"):
-        Stage(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs").play(
+        EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs").run(
             schedule({"fault": "stun", "with": {"node": "rs-09"}, "at": 0}), "a test")
     assert not (tmp_path / "runs").exists()
 

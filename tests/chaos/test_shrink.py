@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from fenceline.chaos.draw import Repertoire
+from fenceline.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import Schedule, parse_schedule
@@ -42,7 +42,7 @@ def faults(schedule: Schedule) -> list[str]:
 def long_one(web, *planted: dict) -> Schedule:
     """Drawn, with ``planted`` actions among the others."""
     profile = load_profile("network").model_copy(update={"anchored": 0.0})
-    drawn = Repertoire(web, profile).draw(11, 200)
+    drawn = ScheduleGenerator(web, profile).generate(11, 200)
     made = parse_schedule({"topology": "web-iscsi", "actions": list(planted)}, "planted").actions
     actions = sorted([*drawn.actions, *made], key=lambda action: action.at)
     assert len(actions) >= 10

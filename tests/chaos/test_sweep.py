@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.chaos.crew import Crew
-from fenceline.chaos.ledger import Ledger
+from fenceline.workers.pool import WorkerPool
+from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import dump_schedule, parse_schedule
 from fenceline.chaos.sweep import (
@@ -134,11 +134,11 @@ def test_the_base_comes_first_then_each_case_and_what_was_played_is_not_again(tm
 
     def sweep(cases):
         plan = replace(PLAN, episodes=1 + len(cases))
-        crew = Crew((sys.executable, "-m", "tests.chaos.fakeworker", str(tmp_path / "script.json")), 1)
-        ledger = Ledger(tmp_path, plan)
+        crew = WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(tmp_path / "script.json")), 1)
+        ledger = CampaignStore(tmp_path, plan)
         made = Sweep(tmp_path, plan, ledger, crew, lambda *_: None, cases=cases, origin="fenceline sweep")
         outcomes = made.run()
-        schedules = [parse_schedule(yaml.safe_load(entry.schedule), "test") for entry in ledger.entries()]
+        schedules = [parse_schedule(yaml.safe_load(entry.schedule), "test") for entry in ledger.episodes()]
         ledger.close()
         return outcomes, schedules
     outcomes, schedules = sweep([])
@@ -167,7 +167,7 @@ def test_of_one_that_was_interrupted_in_its_first_run_nothing_is_left(tmp_path, 
         eventually((tmp_path / "script.played").exists, "it to be played")
         (tmp_path / "out" / "episodes" / "00000" / "consoles").mkdir(parents=True)
         raise KeyboardInterrupt
-    monkeypatch.setattr(Crew, "news", interrupted)
+    monkeypatch.setattr(WorkerPool, "news", interrupted)
     monkeypatch.setattr("fenceline.cli.commands.sweep.end_as_by_ctrl_c", lambda: None)
     monkeypatch.setattr("fenceline.chaos.worker.worker_command", lambda *_: (
         sys.executable, "-m", "tests.chaos.fakeworker", str(tmp_path / "script.json")))
@@ -180,14 +180,14 @@ def test_of_one_that_was_interrupted_in_its_first_run_nothing_is_left(tmp_path, 
 
 
 def test_one_that_was_interrupted_later_says_how_it_goes_on(tmp_path, capsys):
-    ledger = Ledger(tmp_path, PLAN)
+    ledger = CampaignStore(tmp_path, PLAN)
     ledger.begin(0, "x", "now")
     ledger.end(0, Outcome(Verdict.PASS, "a"), 1.0)
     assert _goes_on(tmp_path, ledger) and f"with --output {tmp_path} goes on" in capsys.readouterr().err
 
 
 def test_a_worker_that_is_told_to_end_while_it_begins_does_so_in_silence():
-    code = ("import sys, fenceline.chaos.stage as stage\n"
+    code = ("import sys, fenceline.chaos.local_runner as stage\n"
             "def on_stage(*_, **__): raise KeyboardInterrupt\n"
             "stage.on_stage = on_stage\n"
             "from fenceline.chaos.worker import main\n"

@@ -18,9 +18,9 @@ import pytest
 from fenceline.chaos import archive
 from fenceline.chaos.archive import BadArchiveError, packed, unpack
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.crew import Order
+from fenceline.workers.pool import Job
 from fenceline.chaos.fleet import CLUSTER, Fleet
-from fenceline.chaos.ledger import Ledger
+from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
 from fenceline.chaos.spread import pack_project
 from fenceline.chaos.worker_answer import receive
@@ -103,7 +103,7 @@ def test_only_data_comes_back(tmp_path):
     names = ("report.html", "conftest.py", "a.feature", "test.txt", "events.jsonl")
     folder = archive_of(*(file(f"run/{name}") for name in names), file("allure/conftest.py"))
     answer = {"outcome": "x", "folder": folder}
-    assert receive(answer, Order(0, "", "", tmp_path / "back", "", 1)).outcome
+    assert receive(answer, Job(0, "", "", tmp_path / "back", "", 1)).outcome
     kept = list(tmp_path.glob("back/*/*"))
     assert [path.name for path in kept if path.suffix != ".untrusted"] == ["events.jsonl"]
     assert {path.stat().st_mode & 0o7777 for path in kept} == {0o644}
@@ -130,12 +130,12 @@ def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports
                {"outcome": outcome(reason="<b>\x1b[2J"), "folder": good}]
     monkeypatch.setattr("fenceline.chaos.fleet._HERE", {"identity": {}})
     night, lines = tmp_path / "night", []
-    ledger = Ledger(night, PLAN)
+    ledger = CampaignStore(night, PLAN)
     with distributed.LocalCluster(n_workers=1, processes=False, protocol="tcp", host="127.0.0.1",
                                   resources={CLUSTER: 1}, dashboard_address="127.0.0.1:0",
                                   local_directory=tmp_path / "dask") as cluster:
         fleet = Fleet(cluster.scheduler_address, {}, play=lambda order: answers[order["number"]])
-        outcomes = Campaign(night, PLAN, ledger, fleet, repertoire, say=lines.append).run()
+        outcomes = Campaign(night, PLAN, ledger, fleet, repertoire, log_progress=lines.append).run()
     assert [one.verdict for one in outcomes] == [Verdict.BROKEN] * 5 + [Verdict.PASS]
     write_night(night, ledger, tmp_path / "history.sqlite", 1, {})
     page = (night / "report.html").read_text()
@@ -181,7 +181,7 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
                json.dumps({"outcome": json.dumps({"reports": reports, "said": ""}), "folder": folder})]
     script = "".join(f"read order; printf '%s\\n' {shlex.quote(answer)}\n" for answer in answers)
     (tmp_path / "there").write_text(f"#!/bin/sh\necho '{{}}'\n{script}")
-    anyone = "import fenceline.chaos.identity\nfenceline.chaos.identity.identity = dict\n"
+    anyone = "import fenceline.workers.identity\nfenceline.chaos.identity.identity = dict\n"
     done = session(tmp_path, *[PASSES] * 4, options=("--fenceline-libvirt-uri", where), conftest=CONFTEST + anyone)
     assert "1 passed" in done.output and "3 errors" in done.output and "Traceback" not in done.output, done.output
     assert (tmp_path / "runs" / "old" / "run.json").read_text() == "mine"

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.chaos.draw import Repertoire
+from fenceline.generation.generator import ScheduleGenerator
 from fenceline.chaos.plan import load_plan
 from fenceline.chaos.profile import load_profile
 from fenceline.cli import main, make_parser
@@ -174,10 +174,10 @@ def test_a_night_as_it_stands_there(made, place):
 def test_the_chaos_of_a_night_can_be_drawn(made):
     folder = made("--ci", "github")
     plan = load_plan(folder / "nightly.yaml")
-    topology, profile, seed = plan.model_copy(update={"seed": 77}).what(0)
-    drawn = Repertoire(load_topology(topology, [folder / "topologies"]), load_profile(profile)).draw(seed, plan.length)
+    topology, profile, seed = plan.model_copy(update={"seed": 77}).episode_settings(0)
+    drawn = ScheduleGenerator(load_topology(topology, [folder / "topologies"]), load_profile(profile)).generate(seed, plan.length)
     assert topology == "my-web" and drawn.actions
-    assert seed != plan.what(0)[2]
+    assert seed != plan.episode_settings(0)[2]
 
 
 def test_github(made):

@@ -6,9 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-from fenceline.chaos.draw import Repertoire
+from fenceline.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.stage import on_stage
+from fenceline.chaos.local_runner import episode_runner
 from fenceline.core.project import current_project
 from fenceline.model.load import load_topology
 from tests.corpus import ROOT
@@ -34,11 +34,11 @@ def run_episodes(name: str, folder: Path) -> None:
 
     The cluster is reused from one episode to the next, which takes a fraction of the time.
     """
-    repertoire = Repertoire(load_topology(name), load_profile("everything"), None, "everything")
+    repertoire = ScheduleGenerator(load_topology(name), load_profile("everything"), None, "everything")
     first_seed = 1000 * (TOPOLOGIES.index(name) + 1)
-    schedules = (repertoire.draw(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100))
+    schedules = (repertoire.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100))
     wanted = [schedule for schedule in schedules if schedule.actions][:_FEWER_EPISODES.get(name, _EPISODES)]
     folder.mkdir(parents=True, exist_ok=True)
-    with on_stage(folder, current_project(), "virtual", None, None, lambda _: None, reuse_worlds=True) as stage:
+    with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, reuse_worlds=True) as stage:
         for schedule in wanted:
-            print(f"{name}, seed {schedule.seed}: {stage.play(schedule, 'corpus').verdict}", flush=True)
+            print(f"{name}, seed {schedule.seed}: {stage.run(schedule, 'corpus').verdict}", flush=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.chaos.draw import Repertoire
+from fenceline.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
@@ -92,7 +92,7 @@ def test_what_the_stack_can_not_do_is_refused_before_anything_is_done(topology, 
 @pytest.mark.parametrize(("name", "is_drawn"), [("web-remote", False), ("web-iscsi-3", True)])
 def test_a_bridge_is_drawn_among_three_members_only(name, is_drawn):
     """Seen: a remote node was taken for the third, and what could not be injected could not be healed either."""
-    repertoire = Repertoire(load_topology(name), load_profile("network"))
+    repertoire = ScheduleGenerator(load_topology(name), load_profile("network"))
     assert ("partition-bridge" in repertoire.names) is is_drawn
 
 

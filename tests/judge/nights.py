@@ -84,7 +84,7 @@ class Night(Log):
         self._stands(t, node)
         return self.off(t, node, why)
 
-    def hangs(self, t: float, node: str) -> Night:
+    def is_overdue(self, t: float, node: str) -> Night:
         self._stands(t, node)
         return self.power(t, node, "paused")
 

@@ -19,8 +19,8 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from fenceline.chaos.draw import Repertoire
-from fenceline.chaos.feature import Found, feature_text
+from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check, dump_schedule, topology_of
 from fenceline.cli.commands.chaos import schedule_in
@@ -234,7 +234,7 @@ def use_schedule(file, output):
     topology = topology_of(schedule)
     check(schedule, topology, str(file))
     Run.new_folder(output, f"{schedule.profile} {topology.name}")
-    steps = feature_text(Found(schedule, "single mount", "1 of 1"), topology)
+    steps = feature_text(FailingSchedule(schedule, "single mount", "1 of 1"), topology)
     assert not [line for line in steps.splitlines() if line.strip().startswith("!")]
     if schedule.changes:
         build(topology, output)
@@ -254,8 +254,8 @@ def test_no_mutant_of_a_topology_reaches_the_host(attempt, project, host):
 
 
 def test_no_mutant_of_a_schedule_reaches_the_host(attempt, host):
-    repertoire = Repertoire(load_topology("web-iscsi"), load_profile("everything"), None, "everything")
-    generated = [yaml.safe_load(dump_schedule(repertoire.draw(seed, 120))) for seed in range(4)]
+    repertoire = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), None, "everything")
+    generated = [yaml.safe_load(dump_schedule(repertoire.generate(seed, 120))) for seed in range(4)]
     originals = [schedule | {"actions": [action]} for schedule in generated for action in schedule["actions"]]
     originals += [{"topology": "web-iscsi", "actions": [{"fault": fault, "with": values, "after": "fencing starts"}]}
                   for fault, values in {"config-change": {"key": "cluster-delay", "value": "61s"},

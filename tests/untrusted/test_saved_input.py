@@ -8,9 +8,9 @@ import os
 import pytest
 import yaml
 
-from fenceline.chaos import stage
-from fenceline.chaos.feature import Found, feature_text
-from fenceline.chaos.ledger import Ledger
+from fenceline.chaos import local_runner
+from fenceline.chaos.feature_writer import FailingSchedule, feature_text
+from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import load_plan
 from fenceline.chaos.schedule import Schedule, topology_of
@@ -43,8 +43,8 @@ def pytest_calls(monkeypatch):
     """The arguments of each pytest that a replay starts. Nothing here gets as far as machines."""
     calls = []
     monkeypatch.setattr(pytest, "main", lambda arguments, plugins: calls.append(arguments))
-    monkeypatch.setattr(stage, "ClusterPool", lambda *_, **__: pytest.fail("machines would be built"))
-    monkeypatch.setattr("fenceline.chaos.crew.Crew", lambda *_, **__: pytest.fail("workers would be started"))
+    monkeypatch.setattr(local_runner, "ClusterPool", lambda *_, **__: pytest.fail("machines would be built"))
+    monkeypatch.setattr("fenceline.workers.pool.WorkerPool", lambda *_, **__: pytest.fail("workers would be started"))
     return calls
 
 
@@ -220,7 +220,7 @@ def write_campaign(folder, schedule="topology: web-iscsi\n"):
     folder.mkdir()
     plan = folder / "plan.yaml"
     plan.write_text("topologies: [web-iscsi]\nguided: false\n")
-    ledger = Ledger(folder, load_plan(plan))
+    ledger = CampaignStore(folder, load_plan(plan))
     ledger.begin(0, schedule, "2026-01-01T00:00:00+00:00")
     return ledger, ("chaos", "nightly", plan, "--output", folder)
 
@@ -261,6 +261,6 @@ def test_a_deeply_nested_line_from_a_guest_is_noise():
 def test_a_schedule_adds_no_steps_to_its_shrunk_feature():
     planted = 'x\n"""\nAnd a planted step\n"""\n'
     schedule = Schedule(topology="web-iscsi", changes={"description": planted}, actions=(ACTION,))
-    text = feature_text(Found(schedule, "single mount", "1 of 1"), load_topology("web-iscsi"), [planted])
+    text = feature_text(FailingSchedule(schedule, "single mount", "1 of 1"), load_topology("web-iscsi"), [planted])
     lines = [line.strip() for line in text.splitlines()]
     assert lines.count('"""') == 2 and "And a planted step" not in lines

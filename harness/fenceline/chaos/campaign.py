@@ -1,4 +1,4 @@
-"""A campaign: episodes after each other and side by side, for a night; it can be ended at any time, and goes on."""
+"""A campaign runs episodes in parallel until its time is up. It can be interrupted at any time, and resumed."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
-from fenceline.chaos.crew import Crew, News, Order
-from fenceline.chaos.disk import keep_within, trim
-from fenceline.chaos.draw import Repertoire
+from fenceline.workers.pool import WorkerPool, WorkerMessage, Job
+from fenceline.chaos.disk_limit import enforce_limit, trim
+from fenceline.generation.generator import ScheduleGenerator
 from fenceline.chaos.fleet import Fleet
-from fenceline.chaos.guide import Guide
-from fenceline.chaos.ledger import EPISODES, Ledger
+from fenceline.generation.guide import Guide
+from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
@@ -35,45 +35,53 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 
-#: So many workers that die in a row, and none that plays, end it: something is wrong with all of them.
-_MOST_GONE = 3
-#: So often (s) the time that was spent is written down, and what is going on is told.
-_TICK_S = 15.0
+#: This many worker crashes in a row end the campaign, because the cause must be common to all workers.
+_MAX_CRASHES = 3
+#: The interval at which the elapsed time is saved and progress is printed.
+_PROGRESS_INTERVAL_S = 15.0
 #: Held while episodes run, so that the last outcomes can be recorded on a disk that they have filled.
 _RESERVE_BYTES = 256 * 2**10
 
 
 @dataclass
 class Campaign:
-    """The campaign of ``plan`` in ``folder``. ``repertoire(topology, profile)`` gives what is drawn of; ``reap``
-    removes what a worker left that was killed; ``say`` takes a line of progress."""
+    """Runs the episodes of a plan.
+
+    Attributes:
+        folder: Where the episodes' run folders go.
+        generator_for: Returns the schedule generator for a topology name and a profile name.
+        guide: Steers generation towards rare states, if given.
+        reap: Removes the machines that a killed worker left.
+        log_progress: Receives each line of progress.
+    """
 
     folder: Path
     plan: Plan
-    ledger: Ledger
-    crew: Crew | Fleet
-    repertoire: Callable[[str, str], Repertoire]
+    store: CampaignStore
+    workers: WorkerPool | Fleet
+    generator_for: Callable[[str, str], ScheduleGenerator]
     guide: Guide | None = None
     reap: Callable[[], None] = lambda: None
-    say: Callable[[str], None] = lambda line: None
+    log_progress: Callable[[str], None] = lambda line: None
     clock: Callable[[], float] = HOST_CLOCK.now
     origin: str = "fenceline chaos nightly"
     #: Called before running episodes are ended early, which can take a while.
     on_stop: Callable[[], None] = lambda: None
-    _ticked: float = 0.0
-    _gone: int = 0
-    #: Outcomes that are known and not yet in the ledger.
+    _last_report_s: float = 0.0
+    _crashes: int = 0
+    #: Outcomes that are known and not yet in the store.
     _unrecorded: dict[int, Outcome] = field(default_factory=dict)
 
     def run(self) -> list[Outcome]:
-        """Plays until the time, or the episodes, are over; returns what all of them came to, of earlier sessions too.
-        Ctrl-C ends it, and what is being played is played again when it goes on.
+        """Run until the plan's time or episodes are used up, and return all outcomes, those of earlier sessions too.
+
+        Episodes that Ctrl-C interrupts are run again when the campaign is resumed.
 
         Raises:
-            DiskFullError: If the disk is full. The episodes that it broke are run again when the campaign goes on.
-            HostError: If the workers keep dying, or a fleet has none.
+            DiskFullError: If the disk is full. The episodes that this broke are run again when the campaign is resumed.
+            HostError: If the workers keep crashing, or a fleet has none.
         """
-        self._ticked = self.clock()
+        self._last_report_s = self.clock()
         with reporting_full_disk(self.folder), contextlib.ExitStack() as reserve:
             try:
                 reserve.enter_context(reserved_space(self.folder, _RESERVE_BYTES))
@@ -81,189 +89,188 @@ class Campaign:
             finally:
                 with uninterrupted():
                     self._close(reserve)
-        return [entry.outcome for entry in self.ledger.entries() if entry.outcome is not None]
+        return [episode.outcome for episode in self.store.episodes() if episode.outcome is not None]
 
     def _run_episodes(self) -> None:
-        waiting = [entry.number for entry in self.ledger.open_ones() if not self._is_known(entry.number)]
-        if waiting:
-            self.say(f"goes on: {len(waiting)} episodes were begun and are played again")
+        unfinished = [episode.number for episode in self.store.unfinished() if not self._recover_outcome(episode.number)]
+        if unfinished:
+            self.log_progress(f"resuming: {len(unfinished)} unfinished episodes are run again")
             self.reap()
-        known = [entry for entry in self.ledger.entries() if entry.outcome is not None]
-        for entry in known:
-            self._learn(entry.schedule, entry.outcome)
-        following = self.ledger.next_number
+        finished = [episode for episode in self.store.episodes() if episode.outcome is not None]
+        for episode in finished:
+            self._learn(episode.schedule, episode.outcome)
+        next_number = self.store.next_number
         while True:
-            while self.crew.free and (waiting or self._has_more(following)):
-                if waiting:
-                    self._give(waiting.pop(0))
+            while self.workers.free and (unfinished or self._has_more(next_number)):
+                if unfinished:
+                    self._submit(unfinished.pop(0))
                 else:
-                    self._give(following)
-                    following += 1
-            if not self.crew.busy and not waiting and not self._has_more(following):
+                    self._submit(next_number)
+                    next_number += 1
+            if not self.workers.busy and not unfinished and not self._has_more(next_number):
                 break
-            news = self.crew.news(1.0)
-            if news is not None:
+            message = self.workers.next_message(1.0)
+            if message is not None:
                 with uninterrupted():
-                    self._take(news)
-            self._tick()
-        self._tick(at_once=True)
+                    self._handle(message)
+            self._report_progress()
+        self._report_progress(force=True)
 
     def _close(self, reserve: contextlib.ExitStack) -> None:
         """Stop the workers, remove what unfinished episodes left, and record the finished ones in that space."""
-        was_busy = bool(self.crew.busy)
+        was_busy = bool(self.workers.busy)
         if was_busy:
             with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on the full disk
                 self.on_stop()
-        for news in self.crew.close():
-            self._unrecorded[news.number] = checked_outcome(news.outcome, self._place(news.number))
+        for message in self.workers.close():
+            self._unrecorded[message.number] = checked_outcome(message.outcome, self._episode_folder(message.number))
         finished = {}
-        for entry in self.ledger.open_ones():
-            outcome = self._unrecorded.get(entry.number) or self._saved_outcome(entry.number)
-            if outcome is not None and not self._is_broken_by_full_disk(entry.number, outcome):
-                finished[entry.number] = outcome
-        for entry in self.ledger.open_ones():
-            if entry.number not in finished:
-                shutil.rmtree(self._place(entry.number), ignore_errors=True)  # it is played again
+        for episode in self.store.unfinished():
+            outcome = self._unrecorded.get(episode.number) or self._saved_outcome(episode.number)
+            if outcome is not None and not self._is_broken_by_full_disk(episode.number, outcome):
+                finished[episode.number] = outcome
+        for episode in self.store.unfinished():
+            if episode.number not in finished:
+                shutil.rmtree(self._episode_folder(episode.number), ignore_errors=True)  # It will be run again.
         reserve.close()
         if was_busy:
             self.reap()  # a worker may have been killed, or interrupted between two steps
         for number, outcome in finished.items():
-            keep(self._place(number), outcome)  # the next session finds it there if the ledger has no space
+            keep(self._episode_folder(number), outcome)  # The next session finds it there if the store has no space.
         for number, outcome in finished.items():
-            self.ledger.end(number, outcome, outcome.seconds)
-        self._spend()
+            self.store.end(number, outcome, outcome.seconds)
+        self._save_elapsed_time()
 
     def _has_more(self, number: int) -> bool:
         if self.plan.episodes and number >= self.plan.episodes:
             return False
-        return self.ledger.spent + self.clock() - self._ticked < self.plan.time
+        return self.store.elapsed_s + self.clock() - self._last_report_s < self.plan.time
 
     # -- one episode ---------------------------------------------------------------------------------------
 
-    def _place(self, number: int) -> Path:
+    def _episode_folder(self, number: int) -> Path:
         return self.folder / EPISODES / f"{number:05d}"
 
-    def _give(self, number: int) -> None:
+    def _submit(self, number: int) -> None:
         require_space(self.folder)
         begun = datetime.now(UTC).isoformat(timespec="seconds")
-        entry = next((one for one in self.ledger.open_ones() if one.number == number), None)
-        if entry is None:
+        episode = next((episode for episode in self.store.unfinished() if episode.number == number), None)
+        if episode is None:
             text = dump_schedule(self._schedule(number))
-            self.ledger.begin(number, text, begun)
+            self.store.begin(number, text, begun)
         else:
-            text = entry.schedule
-        shutil.rmtree(self._place(number), ignore_errors=True)  # of a try that was cut off
+            text = episode.schedule
+        shutil.rmtree(self._episode_folder(number), ignore_errors=True)  # Left by an interrupted attempt.
         topology = parse_schedule(parse_yaml(text), "campaign").topology
-        self.crew.give(self.crew.best_for(topology), Order(
-            number, topology, text, self._place(number), f"{self.origin}, episode {number}",
+        self.workers.submit(self.workers.best_for(topology), Job(
+            number, topology, text, self._episode_folder(number), f"{self.origin}, episode {number}",
             self.plan.length + self.plan.hang))
 
     def _schedule(self, number: int) -> Schedule:
-        """What the episode ``number`` is to be."""
-        topology, profile, seed = self.plan.what(number)
-        repertoire = self.repertoire(topology, profile)
+        """Return the schedule of the episode ``number``."""
+        topology, profile, seed = self.plan.episode_settings(number)
+        repertoire = self.generator_for(topology, profile)
         return (self.guide.schedule(repertoire, seed, self.plan.length, self.plan.driver) if self.guide else
-                repertoire.draw(seed, self.plan.length, self.plan.driver))
+                repertoire.generate(seed, self.plan.length, self.plan.driver))
 
-    def _is_kept(self, number: int) -> bool:
-        """Whether all of the episode's folder is needed, though it passed."""
+    def _needs_full_folder(self, number: int) -> bool:
+        """Return whether the episode's run folder must stay complete even if it passed."""
         return False
 
-    def _is_known(self, number: int) -> bool:
-        """Whether its outcome is in its folder though the campaign did not live to write it down; it is then."""
+    def _recover_outcome(self, number: int) -> bool:
+        """Record an outcome that an earlier session saved only in the episode's folder. Return whether there was one.
+        """
         outcome = self._saved_outcome(number)
         if outcome is None or self._is_broken_by_full_disk(number, outcome):
             return False
-        return self.ledger.end(number, outcome, outcome.seconds)
+        return self.store.end(number, outcome, outcome.seconds)
 
     def _saved_outcome(self, number: int) -> Outcome | None:
         try:
-            text = (self._place(number) / OUTCOME).read_text()
+            text = (self._episode_folder(number) / OUTCOME).read_text()
         except (OSError, ValueError):
             return None
-        return checked_outcome(text, self._place(number))
+        return checked_outcome(text, self._episode_folder(number))
 
     def _is_broken_by_full_disk(self, number: int, outcome: Outcome) -> bool:
         return outcome.verdict is Verdict.BROKEN and (
-            reports_full_disk(outcome.reason, self._place(number)) or is_full(self.folder))
+            reports_full_disk(outcome.reason, self._episode_folder(number)) or is_full(self.folder))
 
-    def _take(self, news: News) -> None:
-        """Takes in what a worker told.
+    def _handle(self, message: WorkerMessage) -> None:
+        """Handle one message from a worker.
 
         Raises:
-            HostError: one worker after the other dies.
+            HostError: If too many workers have crashed in a row.
         """
-        if news.gone:
-            self._gone += not news.hung
-            if news.number is not None:
-                self.say(f"episode {news.number}: {news.say}")
+        if message.has_exited:
+            self._crashes += not message.hung
+            if message.number is not None:
+                self.log_progress(f"episode {message.number}: {message.text}")
                 self.reap()
-                self._end(news.number, Outcome(Verdict.BROKEN, news.say, folder=str(self._place(news.number))))
-            if self._gone >= _MOST_GONE:
-                raise HostError(f"{self._gone} workers after each other ended before they had played: the last one, "
-                                f"{news.say}; what was played is kept: {self.folder}")
-        elif news.outcome and news.number is not None:
-            self._gone = 0
-            self._end(news.number, checked_outcome(news.outcome, self._place(news.number)))
-        elif news.say:
-            self.say(f"  {news.worker}: {news.say}")
+                self._record(message.number, Outcome(Verdict.BROKEN, message.text, folder=str(self._episode_folder(message.number))))
+            if self._crashes >= _MAX_CRASHES:
+                raise HostError(f"{self._crashes} workers in a row ended without a result. The last one: {message.text}; finished episodes are kept in {self.folder}")
+        elif message.outcome and message.number is not None:
+            self._crashes = 0
+            self._record(message.number, checked_outcome(message.outcome, self._episode_folder(message.number)))
+        elif message.text:
+            self.log_progress(f"  {message.worker}: {message.text}")
 
-    def _end(self, number: int, outcome: Outcome) -> None:
+    def _record(self, number: int, outcome: Outcome) -> None:
         if self._is_broken_by_full_disk(number, outcome):
-            shutil.rmtree(self._place(number), ignore_errors=True)  # it is played again
+            shutil.rmtree(self._episode_folder(number), ignore_errors=True)  # It will be run again.
             raise DiskFullError(self.folder)
         self._unrecorded[number] = outcome
-        is_first = self.ledger.end(number, outcome, outcome.seconds)
+        is_first = self.store.end(number, outcome, outcome.seconds)
         del self._unrecorded[number]
         if not is_first:
             return
-        entry = next(one for one in self.ledger.entries() if one.number == number)
-        is_new = self._learn(entry.schedule, outcome)
-        self.say(f"episode {number}: {outcome.verdict}: {outcome.reason}" + (" (a new course)" if is_new else ""))
-        if outcome.verdict is Verdict.PASS and not self._is_kept(number):
-            trim(self._place(number))
+        episode = next(episode for episode in self.store.episodes() if episode.number == number)
+        is_new = self._learn(episode.schedule, outcome)
+        self.log_progress(f"episode {number}: {outcome.verdict}: {outcome.reason}" + (" (a new course)" if is_new else " (new state sequence)"))
+        if outcome.verdict is Verdict.PASS and not self._needs_full_folder(number):
+            trim(self._episode_folder(number))
         elif outcome.folder:
             redraw_page(Path(outcome.folder))
-        for removed in keep_within(self.folder / EPISODES, self.plan.disk, self._important()):
-            self.say(f"  the disk's budget: what was big of episode {removed} is removed")
+        for removed in enforce_limit(self.folder / EPISODES, self.plan.disk, self._deletion_order()):
+            self.log_progress(f"  disk limit reached: removed the large files of episode {removed}")
 
-    def _important(self) -> list[str]:
-        """The folders of episodes, what can be spared first: those that passed, then those that failed like others."""
+    def _deletion_order(self) -> list[str]:
+        """Return the names of the episodes' folders: passes first, then repeated failures, then first failures."""
         seen: set[tuple[str, ...]] = set()
-        first, repeated, rest = [], [], []
-        for entry in self.ledger.entries():
-            if entry.outcome is None:
+        first, repeated, passed = [], [], []
+        for episode in self.store.episodes():
+            if episode.outcome is None:
                 continue
-            name = f"{entry.number:05d}"
-            if not entry.outcome.failed:
-                rest.append(name)
-            elif entry.outcome.broken in seen:
+            name = f"{episode.number:05d}"
+            if not episode.outcome.failed:
+                passed.append(name)
+            elif episode.outcome.broken in seen:
                 repeated.append(name)
             else:
-                seen.add(entry.outcome.broken)
+                seen.add(episode.outcome.broken)
                 first.append(name)
-        return [*rest, *repeated, *first]
+        return [*passed, *repeated, *first]
 
     def _learn(self, text: str, outcome: Outcome) -> bool:
         if self.guide is None:
             return False
         return self.guide.learn(parse_schedule(parse_yaml(text), "campaign"), outcome.hits, outcome.course)
 
-    # -- what a person sees --------------------------------------------------------------------------------
+    # Progress.
 
-    def _spend(self) -> None:
+    def _save_elapsed_time(self) -> None:
         now = self.clock()
-        self.ledger.spend(now - self._ticked)
-        self._ticked = now
+        self.store.add_elapsed(now - self._last_report_s)
+        self._last_report_s = now
 
-    def _tick(self, at_once: bool = False) -> None:
-        if self.clock() - self._ticked < _TICK_S and not at_once:
+    def _report_progress(self, force: bool = False) -> None:
+        if self.clock() - self._last_report_s < _PROGRESS_INTERVAL_S and not force:
             return
-        self._spend()
-        done = [entry.outcome for entry in self.ledger.entries() if entry.outcome is not None]
-        spent = self.ledger.spent
-        found = len({outcome.broken for outcome in done if outcome.failed})
-        running = "; ".join(f"{order.number} on {order.topology}" for order in self.crew.busy.values()) or "nothing"
-        left = max(0.0, self.plan.time - spent) / 60
-        self.say(f"{len(done)} episodes, {len(done) * 3600 / max(spent, 1.0):.0f} an hour; {found} kinds of findings; "
-                 f"running: {running}" + (f"; {left:.0f} min left" if math.isfinite(left) else ""))
+        self._save_elapsed_time()
+        outcomes = [episode.outcome for episode in self.store.episodes() if episode.outcome is not None]
+        elapsed_s = self.store.elapsed_s
+        finding_count = len({outcome.broken for outcome in outcomes if outcome.failed})
+        running = "; ".join(f"{order.number} on {order.topology}" for order in self.workers.busy.values()) or "nothing"
+        remaining_minutes = max(0.0, self.plan.time - elapsed_s) / 60
+        self.log_progress(f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {finding_count} findings; running: {running}" + (f"; {remaining_minutes:.0f} min left" if math.isfinite(remaining_minutes) else ""))

@@ -1,6 +1,7 @@
-"""One episode: a whole cluster from the pool, its clients asking, a schedule, and the judge's answer to all of it.
+"""Runs one episode: a schedule on a cluster from the pool.
 
-Nothing here builds, heals or judges by itself: it is a scene as every scenario has one, with a schedule for its steps.
+An episode is an ordinary scenario with a schedule in place of its steps, so it is built, healed and judged in the same
+way.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import json
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from fenceline.chaos.memory import Memory
+from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
 from fenceline.chaos.play import Player
 from fenceline.chaos.schedule import SCHEDULE, Schedule, check, dump_schedule, service_of, topology_of
@@ -28,34 +29,41 @@ from fenceline.scenario.scene import ScenarioContext
 
 
 def title_of(schedule: Schedule) -> str:
-    """What an episode is called: the same for all of one profile, so that nights can be compared."""
+    """Return the episode's title. All episodes of a profile share one, so that campaigns can be compared."""
     return f"chaos: {schedule.profile or 'by hand'}"
 
 
-class Stage:
-    """Where episodes are played: ``pool`` has the clusters, run folders go below ``base``."""
+class EpisodeRunner:
+    """Runs episodes on the clusters of ``pool``.
+
+    Args:
+        base: The parent of the run folders.
+        topologies: The project's topology folders.
+        unsupported_reason: Returns why this host cannot inject the fault of that name, or None if it can.
+        history: The SQLite file in which results are recorded, if any.
+    """
 
     def __init__(self, pool: ClusterPool, base: Path, topologies: Sequence[Path] = (),
-                 hindrance: Callable[[str], str | None] = lambda fault: None, history: Path | None = None) -> None:
-        self.pool, self.base, self.topologies, self.hindrance = pool, base, topologies, hindrance
+                 unsupported_reason: Callable[[str], str | None] = lambda fault: None, history: Path | None = None) -> None:
+        self.pool, self.base, self.topologies, self.unsupported_reason = pool, base, topologies, unsupported_reason
         self.history = history
 
-    def play(self, schedule: Schedule, origin: str) -> Outcome:
-        """Plays ``schedule``; ``origin`` says of what the run is.
+    def run(self, schedule: Schedule, origin: str) -> Outcome:
+        """Run ``schedule`` and return its outcome. ``origin`` names what started it.
 
         Raises:
-            ScheduleError, TopologyError: it does not fit; nothing was done.
+            ScheduleError, TopologyError: If the schedule does not fit its topology. Nothing was started.
             DiskFullError: If there is no space for the run, or the lack of it broke the run.
             InterruptedAfterVerdict: If Ctrl-C came after the run was judged.
         """
         with reporting_full_disk(self.base):
             require_space(self.base)
-            outcome = self._play(schedule, origin)
+            outcome = self._run(schedule, origin)
         if outcome.verdict is Verdict.BROKEN and (reports_full_disk(outcome.reason, self.base) or is_full(self.base)):
             raise DiskFullError(self.base)
         return outcome
 
-    def _play(self, schedule: Schedule, origin: str) -> Outcome:
+    def _run(self, schedule: Schedule, origin: str) -> Outcome:
         topology = topology_of(schedule, self.topologies)
         check(schedule, topology, origin)
         title = title_of(schedule)
@@ -66,7 +74,7 @@ class Stage:
         error: BaseException | None = None
         try:
             context.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.changes)
-            Player(context, schedule, self.hindrance).play()
+            Player(context, schedule, self.unsupported_reason).play()
         except FencelineError as problem:
             error = problem
         except BaseException as problem:
@@ -75,19 +83,19 @@ class Stage:
         outcome = None
         try:
             judgement = context.finish(error)
-            # the log of the next episode begins where the cluster is released
+            # Read the log now, because releasing the cluster starts the next episode's log.
             outcome = (Outcome(Verdict.BROKEN, str(error), folder=str(folder)) if judgement is None else
                        outcome_of(judgement, context))
             if context.has_cluster:
                 self._release(context, judgement)
             if judgement is not None:
-                self._show(context, judgement, schedule, outcome)
+                self._report(context, judgement, schedule, outcome)
         except KeyboardInterrupt:
             if context.run.judgement is None:
                 raise
             with uninterrupted():
                 outcome = outcome or outcome_of(context.run.judgement, context)
-                self._show(context, context.run.judgement, schedule, outcome)
+                self._report(context, context.run.judgement, schedule, outcome)
             raise InterruptedAfterVerdict(outcome) from None
         return outcome
 
@@ -96,10 +104,10 @@ class Stage:
             context.cluster.guest_logs.collect(context.run.folder / "logs")
         problems = self.pool.release(context.cluster, judgement)
         if problems:
-            context.say("the cluster was taken down, as it could not be healed: " + "; ".join(problems))
+            context.say("the cluster did not recover and was removed: " + "; ".join(problems))
 
-    def _show(self, context: ScenarioContext, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> None:
-        """The run's page, and its figures into the history: what can't be shown must not cost the verdict."""
+    def _report(self, context: ScenarioContext, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> None:
+        """Write the run's report and add it to the history. An error here must not lose the verdict."""
         from fenceline.report import history
         from fenceline.report.html import write_run_page
         context.say(f"verdict {judgement.verdict}: {judgement.reason}")
@@ -109,19 +117,19 @@ class Stage:
                 with history.opened(self.history) as db:
                     history.record_run(db, context.run.folder)
                     begun = json.loads((context.run.folder / "run.json").read_text())["begun"]
-                    Memory(db).learn(schedule, outcome, begun)
+                    ChaosHistory(db).learn(schedule, outcome, begun)
         except Exception as problem:
-            context.say(f"the run can't be shown: {problem!r}")
+            context.say(f"the run's report could not be written: {problem!r}")
 
 
 def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
-    """What the judge and the log of ``scene`` say that its episode came to."""
+    """Return the outcome of an episode, from its judgement and its event log."""
     events = context.run.log.events()
     hits = [event.data for event in events if event.kind == "chaos.hit"]
-    state, faults = _where(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
-    broken = tuple(finding.check for finding in judgement.results if finding.verdict is Verdict.FAIL)
+    state, faults = _situation_at_violation(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
+    violated = tuple(result.check for result in judgement.results if result.verdict is Verdict.FAIL)
     return Outcome(
-        judgement.verdict, judgement.reason, broken if judgement.verdict is Verdict.FAIL else (),
+        judgement.verdict, judgement.reason, violated if judgement.verdict is Verdict.FAIL else (),
         str(context.run.folder),
         sum(event.kind == "fault.confirmed" for event in events),
         tuple((hit["state"], hit["fault"], role, "+".join(sorted(set(hit["in_force"])))) for hit in hits
@@ -132,14 +140,14 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
         float(judgement.figures.get("seconds", 0.0)), state, faults)
 
 
-def _where(judgement: Judgement, events: list[Event], topology: Topology) -> tuple[str, tuple[str, ...]]:
-    """What the cluster was doing when the first promise broke, and the faults that were in force."""
-    first = next((finding for finding in judgement.results
-                  if finding.verdict is Verdict.FAIL and finding.at_ns is not None), None)
-    if first is None:
+def _situation_at_violation(judgement: Judgement, events: list[Event], topology: Topology) -> tuple[str, tuple[str, ...]]:
+    """Return the cluster's state and the names of the active faults at the time of the first violation."""
+    violation = next((result for result in judgement.results
+                  if result.verdict is Verdict.FAIL and result.at_ns is not None), None)
+    if violation is None:
         return "", ()
-    course = followed((event for event in events if event.t_ns <= first.at_ns), topology)
+    tracker = followed((event for event in events if event.t_ns <= violation.at_ns), topology)
     records = fault_records(build_history(events, topology))
-    return str(course.state), tuple(sorted({
+    return str(tracker.state), tuple(sorted({
         record.name for record in records
-        if record.begin.t_ns <= first.at_ns and (record.healed_ns is None or record.healed_ns >= first.at_ns)}))
+        if record.begin.t_ns <= violation.at_ns and (record.healed_ns is None or record.healed_ns >= violation.at_ns)}))

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.chaos.archive import packed, unpack
-from fenceline.chaos.crew import ENDS_WITHIN_S, Crew, News, Order
+from fenceline.workers.pool import STOP_TIMEOUT_S, WorkerPool, WorkerMessage, Job
 from fenceline.chaos.tls import endpoint
 from fenceline.chaos.worker_answer import failure, receive
 from fenceline.cluster.builder import open_journal, run_folder
@@ -78,14 +78,14 @@ def unreachable(scheduler: str, error: BaseException) -> HostError:
 
 def open_here(identity: dict[str, str], command: Sequence[str], clusters: int) -> None:
     """Makes this process ready to play: ``clusters`` at a time, each in a process of its own."""
-    _HERE.update(identity=identity, crew=Crew(command, clusters), lock=threading.Lock(), waiting={})
+    _HERE.update(identity=identity, crew=WorkerPool(command, clusters), lock=threading.Lock(), waiting={})
 
 
 def close_here() -> None:
     """End all jobs of this worker and remove its clusters."""
     _CANCELLED.add(_EVERY_SESSION)
     with uninterrupted():
-        deadline = Deadline(HOST_CLOCK, ENDS_WITHIN_S)
+        deadline = Deadline(HOST_CLOCK, STOP_TIMEOUT_S)
         for ended in _JOBS.copy():
             ended.wait(deadline.remaining_s)
         with _HERE["lock"]:
@@ -139,21 +139,21 @@ def play_here(order: dict[str, Any]) -> dict[str, str]:
     with running_job(), contextlib.ExitStack() as undo:
         folder = run_folder(identity, open_journal(identity, undo), undo) / f"{order['number']:05d}"
         try:
-            outcome = _played(Order(order["number"], order["topology"], order["schedule"], folder, order["origin"],
+            outcome = _played(Job(order["number"], order["topology"], order["schedule"], folder, order["origin"],
                                     order["within"], order.get("session", "")))
         except HostError as error:
             return {"error": error.message}
         return {"outcome": outcome, "folder": packed(folder)}
 
 
-def _played(order: Order) -> str:
+def _played(order: Job) -> str:
     """Give ``order`` to a free process and return its outcome. Every waiting thread distributes the messages of all.
 
     Raises:
         HostError: If the process ended without an outcome, or the job was cancelled.
     """
     crew, lock, waiting = _HERE["crew"], _HERE["lock"], _HERE["waiting"]
-    mine: queue.Queue[News] = queue.Queue()
+    mine: queue.Queue[WorkerMessage] = queue.Queue()
     with lock:
         if is_cancelled(order.session):
             raise HostError("it was cancelled")
@@ -177,7 +177,7 @@ def _played(order: Order) -> str:
         if is_cancelled(order.session):
             _remove_idle_clusters()
         if not found.outcome:
-            raise HostError(found.say)
+            raise HostError(found.text)
         return found.outcome
 
 
@@ -200,8 +200,8 @@ class Fleet:
     play: Callable[[dict[str, Any]], dict[str, str]] = play_here
     certificates: Path | None = None
     _session: str = field(default_factory=lambda: secrets.token_hex(8))
-    _done: queue.Queue[tuple[Any, Order]] = field(default_factory=queue.Queue)
-    _futures: dict[int, tuple[Any, Order]] = field(default_factory=dict)
+    _done: queue.Queue[tuple[Any, Job]] = field(default_factory=queue.Queue)
+    _futures: dict[int, tuple[Any, Job]] = field(default_factory=dict)
     _known: dict[str, bool] = field(default_factory=dict)
     _missed_s: float | None = None
     _places: dict[str, int] = field(default_factory=dict)
@@ -219,7 +219,7 @@ class Fleet:
     # -- as a crew -----------------------------------------------------------------------------------------
 
     @property
-    def busy(self) -> dict[int, Order]:
+    def busy(self) -> dict[int, Job]:
         """What is being played, or waits for a worker, by the number of the episode."""
         return {number: order for number, (_, order) in self._futures.items()}
 
@@ -233,17 +233,17 @@ class Fleet:
         """Any: dask chooses."""
         return 0
 
-    def give(self, worker: int, order: Order) -> None:
+    def give(self, worker: int, order: Job) -> None:
         """Has some worker play ``order``."""
         told = {"number": order.number, "topology": order.topology, "schedule": order.schedule,
-                "origin": order.origin, "within": order.within, "session": self._session}
+                "origin": order.origin, "within": order.timeout_s, "session": self._session}
         future = self._client.submit(
             self.play, told, key=f"episode-{self._session}-{order.number}", pure=False, retries=RETRIES,
             resources={CLUSTER: 1}, workers=sorted(self._fitting()), allow_other_workers=False)
         self._futures[order.number] = future, order
         future.add_done_callback(lambda done: self._done.put((done, order)))
 
-    def _take(self, future: Any, order: Order) -> News | None:
+    def _take(self, future: Any, order: Job) -> WorkerMessage | None:
         """What came of ``order``; None where its worker was lost before its result was here: another one plays it."""
         if future.status == "cancelled":
             return failure(order, "its workers were lost: cancelled")
@@ -260,7 +260,7 @@ class Fleet:
             return failure(order, f"its workers were lost: {error!r}")
         return receive(found, order)
 
-    def news(self, within: float) -> News | None:
+    def news(self, within: float) -> WorkerMessage | None:
         """As ``Crew.news``; what a worker does not end by itself, its own watchdog ends.
 
         Raises:
@@ -273,7 +273,7 @@ class Fleet:
             self._miss_workers()
             return None
         # not in the callback, which is dask's: a result may have to be waited for
-        news: News | None = None
+        news: WorkerMessage | None = None
         try:
             news = self._take(future, order)
         except KeyboardInterrupt:  # `close` takes the result again
@@ -303,7 +303,7 @@ class Fleet:
             raise HostError(f"for {_NOBODY_S:g} s no worker that fits was at {self.scheduler}; what was played is "
                             f"kept; start some (fenceline worker {self.scheduler}) and go on")
 
-    def close(self) -> list[News]:
+    def close(self) -> list[WorkerMessage]:
         """End this client's jobs, have the workers remove their clusters, and leave the fleet.
 
         Returns:
@@ -315,7 +315,7 @@ class Fleet:
             canceller = threading.Thread(target=self._cancel, daemon=True)
             canceller.start()
             canceller.join(_ANSWERS_WITHIN)
-            deadline = Deadline(HOST_CLOCK, ENDS_WITHIN_S)
+            deadline = Deadline(HOST_CLOCK, STOP_TIMEOUT_S)
             while self._futures and self._places and deadline.remaining_s > 0:
                 with contextlib.suppress(DiskFullError):
                     if (news := self.news(_LOOK_AGAIN_S)) and news.outcome:

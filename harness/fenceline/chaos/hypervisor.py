@@ -20,7 +20,7 @@ from typing import Any, TextIO
 from urllib.parse import parse_qs, urlsplit
 
 from fenceline.chaos.archive import MAX_TEXT_BYTES
-from fenceline.chaos.crew import ENDS_WITHIN_S, News, Order
+from fenceline.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
 from fenceline.chaos.fleet import difference
 from fenceline.chaos.spread import run_here
 from fenceline.chaos.worker_answer import failure, receive
@@ -60,7 +60,7 @@ def serve(identity: dict[str, str], orders: TextIO, answers: TextIO) -> None:
     waiting.put(None)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal_own_group(signal.SIGINT)
-    player.join(ENDS_WITHIN_S)
+    player.join(STOP_TIMEOUT_S)
 
 
 class Hypervisor:
@@ -141,15 +141,15 @@ class Hypervisor:
         """Its number, while it has nothing to do."""
         return [0] if self._order is None else []
 
-    def give(self, worker: int, order: Order) -> None:
+    def give(self, worker: int, order: Job) -> None:
         """Has it play ``order``."""
         self._order = order
         with contextlib.suppress(OSError):  # the end of its answers tells
             self._process.stdin.write(json.dumps({"number": order.number, "schedule": order.schedule,
-                                                  "within": order.within}) + "\n")
+                                                  "within": order.timeout_s}) + "\n")
             self._process.stdin.flush()
 
-    def news(self, within: float) -> News | None:
+    def news(self, within: float) -> WorkerMessage | None:
         """What came of the order, if that is known ``within`` so many seconds.
 
         Raises:
@@ -171,13 +171,13 @@ class Hypervisor:
             return failure(order, f"the connection to {self._host} ended: {self._last}")
         return receive(told, order)
 
-    def close(self) -> list[News]:
+    def close(self) -> list[WorkerMessage]:
         """End the running job as Ctrl-C would, then the connection. Return the job's answer, if one came."""
         with uninterrupted():
             with contextlib.suppress(OSError):
                 self._process.stdin.close()
             try:
-                self._process.wait(ENDS_WITHIN_S)
+                self._process.wait(STOP_TIMEOUT_S)
             except subprocess.TimeoutExpired:
                 signal_child(self._process, signal.SIGKILL)
                 self._process.wait()

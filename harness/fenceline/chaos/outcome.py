@@ -1,4 +1,4 @@
-"""What an episode came to, as it is told from process to process."""
+"""The result of an episode, in the form that workers send to their campaign."""
 
 from __future__ import annotations
 
@@ -18,10 +18,19 @@ _MAX_FAILOVERS = 10_000
 
 @dataclass(frozen=True)
 class Outcome:
-    """What an episode came to. ``broken`` are the promises that broke; ``hits`` the (state, fault,
-    role, what else was in force, joined by +) that were hit;
-    ``course`` the states that the cluster went through; ``state`` what it was doing when the first promise broke, and
-    ``faults`` what was in force then; ``seconds`` all that it took, the cluster's coming up too."""
+    """The result of an episode. The field names are the keys of outcome.json.
+
+    Attributes:
+        broken: The names of the violated invariants.
+        folder: The run folder.
+        confirmed: The number of faults that took effect.
+        hits: (state, fault, role of the target, other active faults joined by "+") for each injection.
+        course: The sequence of states that the cluster went through.
+        redundancy_s: The time until redundancy was restored, if it was lost.
+        seconds: The episode's duration, including the cluster's start.
+        state: The cluster's state at the first violation.
+        faults: The faults that were active then.
+    """
 
     verdict: Verdict
     reason: str
@@ -38,12 +47,12 @@ class Outcome:
 
     @property
     def kind(self) -> str:
-        """Of what kind a finding is: the promise, the state and the faults; failures of one kind are one finding."""
+        """The invariant, state and faults of a failure. Failures of the same kind are one finding."""
         return " | ".join(filter(None, (self.broken[0] if self.broken else "", self.state, " + ".join(self.faults))))
 
     @property
     def failed(self) -> bool:
-        """Whether a promise broke."""
+        """Whether an invariant was violated."""
         return self.verdict is Verdict.FAIL
 
 
@@ -56,15 +65,15 @@ class InterruptedAfterVerdict(KeyboardInterrupt):
 
 
 def outcome_to_json(outcome: Outcome) -> str:
-    """``outcome`` as one line of JSON."""
+    """Return ``outcome`` as one line of JSON."""
     return json.dumps(outcome.__dict__ | {"verdict": str(outcome.verdict)})
 
 
-def outcome_of_json(text: str) -> Outcome:
-    """What ``outcome_to_json`` wrote.
+def outcome_from_json(text: str) -> Outcome:
+    """Parse the result of ``outcome_to_json``.
 
     Raises:
-        ValueError: it is none.
+        ValueError: If ``text`` is not an outcome.
     """
     raw = json.loads(text)
     try:
@@ -75,14 +84,14 @@ def outcome_of_json(text: str) -> Outcome:
         raise ValueError(f"not an outcome: {error!r}") from error
 
 
-def checked_outcome(text: str, place: Path) -> Outcome:
+def checked_outcome(text: str, episode_folder: Path) -> Outcome:
     """Return the outcome that a worker reported as ``text``. A malformed one is BROKEN.
 
     Args:
         text: JSON from ``outcome_to_json``, untrusted.
-        place: The episode's folder on this host. The outcome's run folder is taken to be inside it.
+        episode_folder: The episode's folder on this host. The outcome's run folder is taken to be inside it.
     """
-    malformed = Outcome(Verdict.BROKEN, "the worker's outcome is malformed", folder=str(place))
+    malformed = Outcome(Verdict.BROKEN, "the worker's outcome is malformed", folder=str(episode_folder))
     if len(text) > _MAX_JSON_BYTES:
         return malformed
     try:
@@ -96,8 +105,8 @@ def checked_outcome(text: str, place: Path) -> Outcome:
         return malformed
     if (outcome.failed and not outcome.broken) or len(outcome.failovers_s) > _MAX_FAILOVERS:
         return malformed
-    run_folders = (path for path in place.glob("*") if path.name == Path(outcome.folder).name and path.is_dir())
-    return replace(outcome, reason=printable(outcome.reason), folder=outcome.folder and str(next(run_folders, place)))
+    run_folders = (path for path in episode_folder.glob("*") if path.name == Path(outcome.folder).name and path.is_dir())
+    return replace(outcome, reason=printable(outcome.reason), folder=outcome.folder and str(next(run_folders, episode_folder)))
 
 
 _OUTCOME = TypeAdapter(Outcome)

@@ -1,4 +1,4 @@
-"""What a night is to do: a YAML file.
+"""The plan of a campaign, which is a YAML file (docs/reference/chaos-files.md).
 
 ::
 
@@ -19,7 +19,7 @@ from pathlib import Path
 
 from pydantic import Field, ValidationError, field_validator
 
-from fenceline.chaos.chance import Chance
+from fenceline.chaos.random_stream import RandomStream
 from fenceline.core.errors import FencelineError
 from fenceline.machines import drivers
 from fenceline.model.documents import errors_text, read_mapping
@@ -28,61 +28,61 @@ from fenceline.model.units import Duration, Size
 
 
 class PlanError(FencelineError):
-    """A plan that can't be used; the text has its file and, a line each, the path to every bad field."""
+    """A plan is invalid. The message names the file and each bad field."""
 
     status = 2
 
 
 class Plan(Strict):
-    """A night: ``block`` episodes in a row on one of ``topologies``, so that its cluster is used again, then the next
-    one; each of a profile that is drawn by its weight, and of a seed that follows from ``seed`` and its number."""
+    """The plan of a campaign.
+
+    The topologies take turns with ``block`` episodes each, so that a cluster can be reused. An episode's profile and
+    seed follow from ``seed`` and its number.
+    """
 
     topologies: tuple[str, ...] = Field(min_length=1)
     profiles: dict[str, float] = Field(default_factory=lambda: {"everything": 1.0}, min_length=1)
-    time: Duration = Field(8 * 3600.0, gt=0, description="begin no further episode after so long")
+    time: Duration = Field(8 * 3600.0, gt=0, description="no episode starts after this time")
     length: Duration = Field(60.0, gt=0, le=3600, description="of one episode")
     seed: int = Field(0, ge=0)
-    clusters: int = Field(1, ge=1, le=64, description="side by side")
-    episodes: int = Field(0, ge=0, description="so many at most; 0: as many as there is time for")
+    clusters: int = Field(1, ge=1, le=64, description="how many clusters run in parallel")
+    episodes: int = Field(0, ge=0, description="the maximum number of episodes; 0 means no limit")
     block: int = Field(10, ge=1)
     guided: bool = True
     driver: str = drivers.AUTO
-    reuse: bool = Field(False, description="use a cluster for further episodes in virtual time, too: more of them in "
-                                           "an hour, but none can be had again from its seed alone")
-    confirm: dict[str, int] = Field(default_factory=dict, description="what was found is played again in the end, on "
-                                    "machines of each of these drivers so many times")
-    disk: Size = Field(10 * 2**30, description="bytes that run folders may take")
-    hang: Duration = Field(900.0, gt=0, description="an episode that takes so long more than its length hangs; what "
-                          "it waits for a CPU does not count")
-    least: int = Field(1, ge=0, description="fewer episodes that passed or failed than this prove too little")
+    reuse: bool = Field(False, description="reuse clusters in virtual time too: faster, but an episode cannot be reproduced from its seed")
+    confirm: dict[str, int] = Field(default_factory=dict, description="how often each finding is run again at the end, by driver")
+    disk: Size = Field(10 * 2**30, description="the limit for run folders, in bytes")
+    hang: Duration = Field(900.0, gt=0, description="an episode that overruns its length by this much is killed; time spent waiting for a CPU does not count")
+    least: int = Field(1, ge=0, description="the campaign is inconclusive if fewer episodes pass or fail")
 
     @field_validator("driver", "confirm")
     @classmethod
-    def _is_there(cls, told: str | dict[str, int]) -> str | dict[str, int]:
-        for name in [told] if isinstance(told, str) else told:
+    def _check_drivers(cls, value: str | dict[str, int]) -> str | dict[str, int]:
+        for name in [value] if isinstance(value, str) else value:
             if name not in drivers.driver_names():
                 raise ValueError(f"no driver {name!r}: there are {', '.join(drivers.driver_names())}")
-        return told
+        return value
 
     @property
     def key(self) -> str:
-        """By which one sees that a campaign goes on with another plan."""
+        """A hash that detects a resumption with a different plan."""
         return hashlib.sha256(self.model_dump_json(exclude={"time", "clusters", "disk", "hang", "confirm"}).encode()
                               ).hexdigest()[:12]
 
-    def what(self, number: int) -> tuple[str, str, int]:
-        """(topology, profile, seed) of the episode ``number``, from 0."""
-        chance = Chance(self.seed, "episode", number)
+    def episode_settings(self, number: int) -> tuple[str, str, int]:
+        """Return (topology, profile, seed) of the episode ``number``, counted from 0."""
+        stream = RandomStream(self.seed, "episode", number)
         topology = self.topologies[number // self.block % len(self.topologies)]
         names = sorted(name for name, weight in self.profiles.items() if weight > 0)
-        return topology, chance.weighed(names, [self.profiles[name] for name in names]), chance.below(2**32)
+        return topology, stream.weighted_choice(names, [self.profiles[name] for name in names]), stream.below(2**32)
 
 
 def load_plan(path: Path | str) -> Plan:
-    """The plan in the file ``path``.
+    """Read the plan in the file ``path``.
 
     Raises:
-        PlanError: it can't be read, or is none.
+        PlanError: If it cannot be read or is invalid.
     """
     path = Path(path)
     try:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from fenceline.chaos.draw import Repertoire
+from fenceline.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import PROFILES, load_profile
 from fenceline.chaos.schedule import (
     SCHEDULE,
@@ -243,9 +243,9 @@ def play_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int
     topology = context.cluster.topology
     project = current_project()
     known_as, changes = context.given
-    repertoire = Repertoire(topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile,
+    repertoire = ScheduleGenerator(topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile,
                             changes, known_as)
-    schedule = repertoire.draw(seed, seconds)
+    schedule = repertoire.generate(seed, seconds)
     (context.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
     where = local_environment(context.cluster.driver.name)
     player = Player(context, schedule, lambda fault: next(iter(unmet_requirements([fault], where)), None), heals_all=True)

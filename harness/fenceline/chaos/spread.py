@@ -25,7 +25,7 @@ import pytest
 from pydantic import AfterValidator, BaseModel, Field, ValidationError
 
 from fenceline.chaos.archive import BadArchiveError, packed, unpack
-from fenceline.chaos.crew import ENDS_WITHIN_S, News, Order
+from fenceline.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
 from fenceline.chaos.fleet import is_cancelled, running_job
 from fenceline.chaos.worker_answer import PYTEST_ORIGIN, redraw_page
 from fenceline.core.clock import HOST_CLOCK
@@ -98,7 +98,7 @@ def _wait_for(process: subprocess.Popen, within_s: float, session: str) -> str:
             return ""
     signal_child(process, signal.SIGTERM)
     try:
-        process.wait(ENDS_WITHIN_S)
+        process.wait(STOP_TIMEOUT_S)
     except subprocess.TimeoutExpired:
         signal_child(process, signal.SIGKILL)
         process.wait()
@@ -221,7 +221,7 @@ def spread(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str], run
     waiting = list(together(items))
     given: dict[int, list[pytest.Item]] = {}
     with tempfile.TemporaryDirectory(prefix="fenceline-fleet-") as base:
-        def take(news: News, is_interrupted: bool = False) -> None:
+        def take(news: WorkerMessage, is_interrupted: bool = False) -> None:
             with uninterrupted():
                 _take(given.pop(news.number), news, Path(base) / str(news.number), runs, allure, kept, is_interrupted)
 
@@ -234,7 +234,7 @@ def spread(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str], run
                     given[number] = some
                     job = {"scenarios": [item.nodeid for item in some], "options": list(options), "project": project,
                            "allure": allure is not None}
-                    fleet.give(0, Order(number, some[0].parent.nodeid, json.dumps(job), Path(base) / str(number),
+                    fleet.give(0, Job(number, some[0].parent.nodeid, json.dumps(job), Path(base) / str(number),
                                         PYTEST_ORIGIN, _SCENARIO_WITHIN * len(some)))
                 news = fleet.news(1.0)
                 if news is not None and news.number in given:
@@ -248,13 +248,13 @@ def spread(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str], run
                         take(news, is_interrupted=True)
 
 
-def _take(items: Sequence[pytest.Item], news: News, left: Path, runs: Path, allure: Path | None,
+def _take(items: Sequence[pytest.Item], news: WorkerMessage, left: Path, runs: Path, allure: Path | None,
           kept: Callable[[Path], None], is_interrupted: bool = False) -> None:
     """Keep the files of a job, which are in ``left``, and report its ``items``; if it was interrupted, only those
     that finished. A scenario whose files cannot be kept is BROKEN."""
     disk_full = None
     try:
-        result = _Result(said=news.say) if news.gone else _Result.model_validate_json(news.outcome)
+        result = _Result(said=news.text) if news.has_exited else _Result.model_validate_json(news.outcome)
         with reporting_full_disk(runs):
             _keep_files(left, runs, allure, kept)
     except ValidationError:

@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.chaos.anchoring import moments_before
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.feature import Found, feature_text
+from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Action, Schedule, check, dump_schedule
 from fenceline.core.errors import FencelineError
@@ -136,7 +136,7 @@ class Sweep(Campaign):
         point, parameters = self.cases[number - 1]
         return base.with_actions([*base.actions, second(self.plan, point, parameters)])
 
-    def _is_kept(self, number: int) -> bool:
+    def _needs_full_folder(self, number: int) -> bool:
         return number == 0  # its log has the points
 
 
@@ -180,7 +180,7 @@ def features_of(plan: SweepPlan, cases: Sequence[tuple[Point, dict[str, Any]]],
         notes = [f"found by fenceline sweep: {plan.second} {_words(parameters)} at {point.at:.9f} s, just after "
                  f"{point.what}",
                  f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'"]
-        yield number, feature_text(Found(schedule, outcome.broken[0], "1 of 1"), topology, notes)
+        yield number, feature_text(FailingSchedule(schedule, outcome.broken[0], "1 of 1"), topology, notes)
 
 
 def _words(parameters: dict[str, Any]) -> str:

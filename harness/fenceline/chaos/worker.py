@@ -94,7 +94,7 @@ def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str
 
 def main(argv: list[str] | None = None) -> int:
     """The worker of a campaign on this host, as ``worker_command`` starts it."""
-    from fenceline.chaos.stage import on_stage
+    from fenceline.chaos.local_runner import episode_runner
     from fenceline.core.project import current_project
     from fenceline.host import rootless
 
@@ -111,11 +111,11 @@ def main(argv: list[str] | None = None) -> int:
 
     try:
         die_with_parent()
-        with on_stage(Path("."), current_project(), driver, None, Path(history),
+        with episode_runner(Path("."), current_project(), driver, None, Path(history),
                       lambda line: tell(answers, say=line), reuse_worlds=reuse == [_REUSE]) as stage:
             def play(schedule: Schedule, folder: Path, origin: str) -> Outcome:
                 stage.base = folder
-                return stage.play(schedule, origin)
+                return stage.run(schedule, origin)
             serve(play, sys.stdin, answers)
     except KeyboardInterrupt:
         return 130

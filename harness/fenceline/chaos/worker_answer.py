@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from fenceline.chaos.archive import BadArchiveError, unpack
-from fenceline.chaos.crew import News, Order
+from fenceline.workers.pool import WorkerMessage, Job
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.paths import replace_file
 from fenceline.report.untrusted import printable, safe_svg
@@ -18,12 +18,12 @@ PYTEST_ORIGIN = "pytest"
 _DATA_FILE = re.compile(r"[^.]*|.*\.(jsonl?|yaml|log|csv|png|pcap\d*)|(?!test).*\.txt")
 
 
-def failure(order: Order, reason: str) -> News:
+def failure(order: Job, reason: str) -> WorkerMessage:
     """Return the message that ``order`` has no result. Unlike a crash of a local worker, it never ends a campaign."""
-    return News(0, order.number, say=printable(reason[:2000]), gone=True, hung=True)
+    return WorkerMessage(0, order.number, text=printable(reason[:2000]), has_exited=True, hung=True)
 
 
-def receive(answer: object, order: Order) -> News:
+def receive(answer: object, order: Job) -> WorkerMessage:
     """Unpack a worker's ``answer`` into ``order.folder`` and return its outcome, as text that is still unchecked.
 
     Args:
@@ -43,7 +43,7 @@ def receive(answer: object, order: Order) -> News:
                     _disarm(order.folder, has_allure_results=order.origin == PYTEST_ORIGIN)
             except (BadArchiveError, OSError) as error:
                 return failure(order, f"what came back can't be kept: {error}")
-            return News(0, order.number, outcome=outcome)
+            return WorkerMessage(0, order.number, outcome=outcome)
     return failure(order, "the worker's answer is malformed")
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
-from fenceline.chaos.stage import on_stage
+from fenceline.chaos.local_runner import episode_runner
 from fenceline.core.errors import FencelineError
 from fenceline.core.places import shipped
 from fenceline.core.project import Project, ini_paths
@@ -116,9 +116,9 @@ def play(saved: Saved, project: Project, scratch: Path, watch: Callable[[Any], N
     if file.is_file():
         schedule = load_schedule(file)
         check_topology_path(schedule, file, project.topologies)
-        with on_stage(scratch, project, saved.driver, None, None, say) as stage:
+        with episode_runner(scratch, project, saved.driver, None, None, say) as stage:
             watch(stage.pool)
-            stage.play(schedule, saved.facts["origin"])
+            stage.run(schedule, saved.facts["origin"])
     else:
         _play_scenario(saved, project, scratch, watch)
 

@@ -17,7 +17,7 @@ from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
-    from fenceline.chaos.episode import Stage
+    from fenceline.chaos.episode import EpisodeRunner
     from fenceline.chaos.outcome import Outcome
     from fenceline.chaos.schedule import Schedule
     from fenceline.chaos.soak import Soak
@@ -53,12 +53,12 @@ def base_of(project: Project, chosen: str | None, name: str) -> Path:
 
 @contextmanager
 def on_stage(folder: Path, project: Project, driver: str, uri: str | None = None,
-             history: Path | None = None, reuse_worlds: bool = False) -> Iterator[Stage]:
-    """As ``fenceline.chaos.stage.on_stage``; what stands is taken down by Ctrl-C too."""
-    from fenceline.chaos import stage
+             history: Path | None = None, reuse_worlds: bool = False) -> Iterator[EpisodeRunner]:
+    """As ``fenceline.chaos.local_runner.episode_runner``; what stands is taken down by Ctrl-C too."""
+    from fenceline.chaos import local_runner
 
     end_as_by_ctrl_c()
-    with reporting_full_disk(folder), stage.on_stage(folder, project, driver, uri, history, say,
+    with reporting_full_disk(folder), local_runner.episode_runner(folder, project, driver, uri, history, say,
                                                      reuse_worlds) as found:
         yield found
 
@@ -74,10 +74,10 @@ def run(args: argparse.Namespace) -> int:
     """Draws and plays episodes on one topology until the time is over."""
     import random
 
-    from fenceline.chaos.chance import Chance
-    from fenceline.chaos.draw import Repertoire
-    from fenceline.chaos.guide import Guide
-    from fenceline.chaos.memory import remembered
+    from fenceline.chaos.random_stream import RandomStream
+    from fenceline.generation.generator import ScheduleGenerator
+    from fenceline.generation.guide import Guide
+    from fenceline.chaos.history import open_chaos_history
     from fenceline.chaos.profile import load_profile
     from fenceline.chaos.schedule import dump_schedule
     from fenceline.chaos.soak import Soak
@@ -86,12 +86,12 @@ def run(args: argparse.Namespace) -> int:
 
     project = current_project()
     topology = load_topology(args.topology, project.topologies)
-    repertoire = Repertoire(topology, load_profile(args.profile, profiles_of(project)), args.service, args.profile,
-                            known_as=name_for_schedules(args.topology, project.topologies))
+    repertoire = ScheduleGenerator(topology, load_profile(args.profile, profiles_of(project)), args.service, args.profile,
+                            topology_name=name_for_schedules(args.topology, project.topologies))
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
     # each further episode has a seed of its own, by which it can be drawn alone
-    more = Chance(seed, "episodes")
-    first = repertoire.draw(seed, args.length, args.driver)
+    more = RandomStream(seed, "episodes")
+    first = repertoire.generate(seed, args.length, args.driver)
     if not first.actions:
         raise ChaosError(f"with seed {seed} no fault of the profile {args.profile} fits into {args.length:g} s: "
                          "give an episode more time with --length")
@@ -102,8 +102,8 @@ def run(args: argparse.Namespace) -> int:
     soak = Soak(folder / "soak.csv") if args.keep else None
     guide = None
     if args.guided:
-        with reporting_full_disk(history.parent), remembered(history) as memory:
-            guide = Guide(memory.hits(repertoire.known_as), memory.courses(repertoire.known_as))
+        with reporting_full_disk(history.parent), open_chaos_history(history) as memory:
+            guide = Guide(memory.hits(repertoire.topology_name), memory.corpus(repertoire.topology_name))
     say(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
     begun, outcomes, status = HOST_CLOCK.now(), [], 0
     try:
@@ -112,10 +112,10 @@ def run(args: argparse.Namespace) -> int:
             while not outcomes or (soak.lasted_s if soak else HOST_CLOCK.now() - begun) < args.time:
                 drawn = seed if not outcomes else more.below(2**32)
                 schedule = (guide.schedule(repertoire, drawn, args.length, args.driver) if guide else
-                            repertoire.draw(drawn, args.length, args.driver))
+                            repertoire.generate(drawn, args.length, args.driver))
                 say(f"episode {len(outcomes) + 1}, seed {drawn}: {len(schedule.actions)} actions, "
                     f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - begun):.0f} an hour so far")
-                outcomes.append(stage.play(schedule, f"fenceline chaos run {topology.name} --seed {drawn}"))
+                outcomes.append(stage.run(schedule, f"fenceline chaos run {topology.name} --seed {drawn}"))
                 if soak and not looked_at(soak, stage.pool, outcomes[-1]):
                     break
                 if guide and guide.learn(schedule, outcomes[-1].hits, outcomes[-1].course):
@@ -180,7 +180,7 @@ def replay(args: argparse.Namespace) -> int:
                       project.runs.parent / NAME) as stage:
             for number in range(args.times):
                 say(f"{number + 1} of {args.times}")
-                outcomes.append(stage.play(schedule, f"fenceline chaos replay {args.schedule}"))
+                outcomes.append(stage.run(schedule, f"fenceline chaos replay {args.schedule}"))
     except (KeyboardInterrupt, DiskFullError) as cause:
         status = _stopped(cause, outcomes)
     return _exit_status(told(outcomes), status)
@@ -234,7 +234,7 @@ def told(outcomes: list[Outcome]) -> int:
 
 def coverage(args: argparse.Namespace) -> int:
     """Prints what was hit in which state, and what never, and draws it."""
-    from fenceline.chaos.memory import remembered
+    from fenceline.chaos.history import open_chaos_history
     from fenceline.chaos.profile import load_profile
     from fenceline.chaos.states import State
     from fenceline.report.coverage import coverage_svg, coverage_text
@@ -245,8 +245,8 @@ def coverage(args: argparse.Namespace) -> int:
     if not path.is_file():
         raise ChaosError(f"{path}: there is no history yet: fenceline chaos run fills it, or name one with --history")
     try:
-        with remembered(path) as memory:
-            counts, episodes = memory.triples(args.topology), memory.episodes()
+        with open_chaos_history(path) as memory:
+            counts, episodes = memory.hit_counts(args.topology), memory.episodes()
     except sqlite3.Error as error:
         raise ChaosError(f"{path}: not a usable history: {error}") from error
     if not episodes:
@@ -268,7 +268,7 @@ def shrink(args: argparse.Namespace) -> int:
     """Shrinks a schedule that broke a promise, and writes what is left as a schedule and as a feature."""
 
     from fenceline.chaos.anchoring import moments_before
-    from fenceline.chaos.feature import Found, feature_text
+    from fenceline.chaos.feature_writer import FailingSchedule, feature_text
     from fenceline.chaos.schedule import SCHEDULE, check, dump_schedule, topology_of
     from fenceline.chaos.shrink import Shrinker
     from fenceline.machines.drivers import is_repeatable
@@ -283,14 +283,14 @@ def shrink(args: argparse.Namespace) -> int:
     # in virtual time the second run of a schedule is the first one again
     times = args.times or (1 if is_repeatable(driver, args.libvirt_uri) else _TIMES)
     with on_stage(folder, project, driver, args.libvirt_uri, project.runs.parent / NAME) as stage:
-        shrunk = Shrinker(lambda one: stage.play(one, f"fenceline chaos shrink {args.schedule}"),
+        shrunk = Shrinker(lambda one: stage.run(one, f"fenceline chaos shrink {args.schedule}"),
                           lambda: until - HOST_CLOCK.now(), say,
                           lambda outcome, number: moments_before(outcome, number, schedule.service),
                           times).shrink(schedule, args.promise)
     feature = Path(args.feature) if args.feature else folder / "found.feature"
     notes = [f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(shrunk.schedule.actions)} in "
              f"{shrunk.runs} runs" + (", ended by the bound on time" if shrunk.ended else "")]
-    text = feature_text(Found(shrunk.schedule, shrunk.promise, str(shrunk.after)), topology, notes)
+    text = feature_text(FailingSchedule(shrunk.schedule, shrunk.promise, str(shrunk.after)), topology, notes)
     try:
         (folder / SCHEDULE).write_text(dump_schedule(shrunk.schedule))
         feature.parent.mkdir(parents=True, exist_ok=True)

@@ -19,20 +19,20 @@ from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
-    from fenceline.chaos.confirm import Kind
-    from fenceline.chaos.crew import Crew
-    from fenceline.chaos.draw import Repertoire
-    from fenceline.chaos.guide import Guide
-    from fenceline.chaos.ledger import Ledger
-    from fenceline.chaos.night import Night
+    from fenceline.chaos.confirmation import FindingKey
+    from fenceline.workers.pool import WorkerPool
+    from fenceline.generation.generator import ScheduleGenerator
+    from fenceline.generation.guide import Guide
+    from fenceline.chaos.campaign_store import CampaignStore
+    from fenceline.results.summary import CampaignSummary
     from fenceline.chaos.plan import Plan
 
 
 def nightly(args: argparse.Namespace) -> int:
     """Plays a plan's episodes until its time is over, or goes on with a campaign, and writes its report."""
     from fenceline.chaos.campaign import Campaign
-    from fenceline.chaos.crew import Crew
-    from fenceline.chaos.ledger import Ledger
+    from fenceline.workers.pool import WorkerPool
+    from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.plan import load_plan
     from fenceline.chaos.worker import worker_command
     from fenceline.report.history import NAME
@@ -47,25 +47,25 @@ def nightly(args: argparse.Namespace) -> int:
     history = project.runs.parent / NAME
     repertoire = _repertoires(plan, project)
     guide = _guide(plan, history, project) if plan.guided else None
-    ledger = Ledger(folder, plan)
+    ledger = CampaignStore(folder, plan)
     ledger.check(project.topologies)
     if args.scheduler:
         from fenceline.chaos.fleet import Fleet
-        from fenceline.chaos.identity import identity
+        from fenceline.workers.identity import identity
         crew = Fleet(args.scheduler, identity(), say, certificates=args.certificates)
     else:
-        crew = Crew(worker_command(plan.driver, history, plan.reuse), plan.clusters)
+        crew = WorkerPool(worker_command(plan.driver, history, plan.reuse), plan.clusters)
     end_as_by_ctrl_c()
     say(f"{folder}: go on with it by: fenceline chaos nightly {args.plan} --output {folder}")
     campaign = Campaign(folder, plan, ledger, crew, repertoire, guide, reap_dead, say,
                         on_stop=lambda: say("stopping: the running episodes are ended and their machines are removed"))
-    again: dict[Kind, str] = {}
+    again: dict[FindingKey, str] = {}
     is_interrupted = False
     try:
         campaign.run()
         for driver, times in plan.confirm.items():
             # machines of another driver may need all of this host
-            confirming = Crew(worker_command(driver, history), plan.clusters if driver == plan.driver else 1)
+            confirming = WorkerPool(worker_command(driver, history), plan.clusters if driver == plan.driver else 1)
             confirm(folder, plan, ledger, confirming, driver, times, again)
     except KeyboardInterrupt:
         is_interrupted = True
@@ -76,17 +76,17 @@ def nightly(args: argparse.Namespace) -> int:
     return INTERRUPTED if is_interrupted and status != PROMISE_BROKE else status
 
 
-def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], Repertoire]:
+def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGenerator]:
     """What may be drawn, by topology and profile. All that the plan names are read at once: what is wrong with one is
     said before anything is built."""
-    from fenceline.chaos.draw import Repertoire
+    from fenceline.generation.generator import ScheduleGenerator
     from fenceline.chaos.profile import load_profile
     from fenceline.model.load import load_topology, name_for_schedules
 
     @functools.cache
-    def repertoire(topology: str, profile: str) -> Repertoire:
-        return Repertoire(load_topology(topology, project.topologies), load_profile(profile, profiles_of(project)),
-                          title=profile, known_as=name_for_schedules(topology, project.topologies))
+    def repertoire(topology: str, profile: str) -> ScheduleGenerator:
+        return ScheduleGenerator(load_topology(topology, project.topologies), load_profile(profile, profiles_of(project)),
+                          title=profile, topology_name=name_for_schedules(topology, project.topologies))
     for topology in plan.topologies:
         for profile in plan.profiles:
             repertoire(topology, profile)
@@ -94,58 +94,58 @@ def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], Repertoir
 
 
 def _guide(plan: Plan, history: Path, project: Project) -> Guide:
-    from fenceline.chaos.guide import Guide
-    from fenceline.chaos.memory import remembered
+    from fenceline.generation.guide import Guide
+    from fenceline.chaos.history import open_chaos_history
     from fenceline.model.load import name_for_schedules
 
-    with reporting_full_disk(history.parent), remembered(history) as memory:
+    with reporting_full_disk(history.parent), open_chaos_history(history) as memory:
         return Guide(memory.hits(), [one for topology in plan.topologies
-                                     for one in memory.courses(name_for_schedules(topology, project.topologies))])
+                                     for one in memory.corpus(name_for_schedules(topology, project.topologies))])
 
 
-def confirm(folder: Path, plan: Plan, ledger: Ledger, crew: Crew, driver: str, times: int,
-            again: dict[Kind, str]) -> None:
+def confirm(folder: Path, plan: Plan, ledger: CampaignStore, crew: WorkerPool, driver: str, times: int,
+            again: dict[FindingKey, str]) -> None:
     """Has ``crew`` play what was found ``times`` times on machines of ``driver``; adds to ``again`` how often it broke.
     """
-    from fenceline.chaos.confirm import Confirmation, ConfirmPlan, first_of_each, to_play, told
-    from fenceline.chaos.ledger import Ledger
+    from fenceline.chaos.confirmation import Confirmation, ConfirmPlan, first_episode_per_finding, confirmation_schedules, confirmation_summaries
+    from fenceline.chaos.campaign_store import CampaignStore
 
-    found = first_of_each(ledger.entries())
+    found = first_episode_per_finding(ledger.episodes())
     if not found:
         return
     own = ConfirmPlan(driver, plan.length, plan.disk, plan.hang)
     place = confined(folder, f"again-{driver}")
-    played = Ledger(place, own)
+    played = CampaignStore(place, own)
     played.check(current_project().topologies, [topology for topology, _ in found])
-    schedules = to_play((schedule for schedule, _ in found.values()), driver, times,
-                        [entry.schedule for entry in played.entries()])
+    schedules = confirmation_schedules((schedule for schedule, _ in found.values()), driver, times,
+                        [entry.schedule for entry in played.episodes()])
     say(f"what was found is played again on {driver}: {len(schedules)} episodes")
     try:
         Confirmation(place, replace(own, episodes=len(schedules)), played, crew, lambda *_: None, None, reap_dead, say,
                      origin="fenceline chaos nightly, played again", schedules=schedules).run()
     finally:
-        for kind, words in told(found, driver, played.entries()).items():
+        for kind, words in confirmation_summaries(found, driver, played.episodes()).items():
             again[kind] = f"{again[kind]}; {words}" if kind in again else words
         played.close()
 
 
-def write_night(folder: Path, ledger: Ledger, history: Path, least: int, again: dict[Kind, str]) -> int:
+def write_night(folder: Path, ledger: CampaignStore, history: Path, least: int, again: dict[FindingKey, str]) -> int:
     """Writes the report of the campaign in ``folder`` beside it; returns the exit status.
 
     Raises:
         HostError: If the history or the report cannot be written. The results are printed all the same.
     """
-    from fenceline.chaos.memory import remembered
-    from fenceline.chaos.night import Night, junit, take_stock
-    from fenceline.chaos.nightallure import write_allure
-    from fenceline.chaos.nightpage import page_of
+    from fenceline.chaos.history import open_chaos_history
+    from fenceline.results.summary import CampaignSummary, junit, summarize
+    from fenceline.results.allure import write_allure
+    from fenceline.results.page import campaign_page
 
-    entries = list(ledger.entries())
-    night = Night(folder.name, tuple(entries), (), (), least)
+    entries = list(ledger.episodes())
+    night = CampaignSummary(folder.name, tuple(entries), (), (), least)
     try:
-        with reporting_full_disk(history.parent), remembered(history) as memory:
-            night = take_stock(folder.name, entries, memory, least, again)
-            page = page_of(night, memory, folder)
+        with reporting_full_disk(history.parent), open_chaos_history(history) as memory:
+            night = summarize(folder.name, entries, memory, least, again)
+            page = campaign_page(night, memory, folder)
         with reporting_full_disk(folder):
             replace_file(folder / "junit.xml", junit(night))
             replace_file(folder / "report.html", page)
@@ -158,12 +158,12 @@ def write_night(folder: Path, ledger: Ledger, history: Path, least: int, again: 
     return night.status
 
 
-def _print_night(night: Night) -> None:
+def _print_night(night: CampaignSummary) -> None:
     for finding in night.findings:
         print(f"{'new' if finding.is_new else 'known':6}{finding.count:>4} {finding.topology}: {finding.kind}\n"
-              f"           {finding.folder}" + (f"\n           played again, {finding.again}" if finding.again else ""))
-    for finding in night.gone:
+              f"           {finding.folder}" + (f"\n           played again, {finding.confirmation}" if finding.confirmation else ""))
+    for finding in night.vanished:
         print(f"gone       {finding.topology}: {finding.kind}, last in {finding.last}")
     print(night.tally)
-    if night.too_little:
-        print(f"too little was proven: {night.too_little}")
+    if night.inconclusive_reason:
+        print(f"too little was proven: {night.inconclusive_reason}")

@@ -18,7 +18,7 @@ from fenceline.core.project import Project, current_project
 from fenceline.faults.parameters import types_of
 
 if TYPE_CHECKING:
-    from fenceline.chaos.ledger import Ledger
+    from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.outcome import Outcome
     from fenceline.chaos.sweep import Point, SweepPlan
     from fenceline.model.topology import Topology
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
 def sweep(args: argparse.Namespace) -> int:
     """Plays the base, then each point of its course with the second fault, and says what broke."""
-    from fenceline.chaos.crew import Crew
-    from fenceline.chaos.ledger import Ledger
+    from fenceline.workers.pool import WorkerPool
+    from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.sweep import Sweep, cases_of
     from fenceline.chaos.worker import worker_command
     from fenceline.model.verdict import Verdict
@@ -37,12 +37,12 @@ def sweep(args: argparse.Namespace) -> int:
     plan, topology = _plan(args, project)
     base = plan.base
     folder, history = base_of(project, args.output, f"sweep-{topology.name}"), project.runs.parent / NAME
-    ledger = Ledger(folder, plan)
+    ledger = CampaignStore(folder, plan)
     ledger.check(project.topologies, [base.topology])
     end_as_by_ctrl_c()
 
     def campaign(**more: Any) -> Sweep:
-        crew = Crew(worker_command(base.driver, history), args.jobs)
+        crew = WorkerPool(worker_command(base.driver, history), args.jobs)
         return Sweep(folder, dataclasses.replace(plan, **more), ledger, crew, lambda *_: None, None, reap_dead, say,
                      origin="fenceline sweep")
     say(f"{folder}: name it with --output to go on with it")
@@ -63,17 +63,17 @@ def sweep(args: argparse.Namespace) -> int:
         if not _goes_on(folder, ledger) or not cases:
             return INTERRUPTED
         status = INTERRUPTED
-    outcomes = {entry.number: entry.outcome for entry in ledger.entries() if entry.outcome is not None}
+    outcomes = {entry.number: entry.outcome for entry in ledger.episodes() if entry.outcome is not None}
     ledger.close()
     return _report(folder, plan, topology, found, cases, outcomes) or status
 
 
-def _goes_on(folder: Path, ledger: Ledger) -> bool:
+def _goes_on(folder: Path, ledger: CampaignStore) -> bool:
     """After Ctrl-C: says how the sweep in ``folder`` goes on; False where nothing had come to its end: then nothing
     is left of it."""
-    from fenceline.chaos.ledger import EPISODES
+    from fenceline.chaos.campaign_store import EPISODES
 
-    if any(entry.outcome is not None for entry in ledger.entries()):
+    if any(entry.outcome is not None for entry in ledger.episodes()):
         say(f"interrupted: the same command with --output {folder} goes on where it was")
         return True
     ledger.close()

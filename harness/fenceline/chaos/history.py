@@ -1,4 +1,4 @@
-"""What chaos has hit so far, night after night: in the history, beside the figures of the runs."""
+"""The coverage and findings of all campaigns so far. They are stored in the history file, next to the runs' figures."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.chaos.draw import Hit
+from fenceline.generation.generator import Hit
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, parse_schedule
 from fenceline.chaos.states import course_key
@@ -34,74 +34,82 @@ CREATE INDEX IF NOT EXISTS chaos_injection_what ON chaos_injection (state, fault
 """
 
 
-class Memory:
-    """The part of a history (``fenceline.report.history``) that tells what was hit; ``db`` is one that is open."""
+class ChaosHistory:
+    """The chaos tables of an open history database (see ``fenceline.report.history``)."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
         db.executescript(_SCHEMA)
 
     def learn(self, schedule: Schedule, outcome: Outcome, begun: str) -> bool:
-        """Adds an episode that began at ``begun`` (ISO time); one that is there already is left as it is. Returns
-        whether its course was new for its topology."""
-        made = self._db.execute(
+        """Add an episode that started at ``begun`` (ISO time), unless it is already recorded.
+
+        Returns:
+            Whether its state sequence is new for its topology.
+        """
+        inserted = self._db.execute(
             "INSERT OR IGNORE INTO chaos_episode VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)",
             (outcome.folder, begun, schedule.topology, schedule.profile or "", schedule.seed, schedule.key,
              str(outcome.verdict), " > ".join(outcome.course)))
-        if not made.rowcount:
+        if not inserted.rowcount:
             return False
         self._db.executemany("INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)",
-                             [(made.lastrowid, *hit) for hit in outcome.hits])
+                             [(inserted.lastrowid, *hit) for hit in outcome.hits])
         if not outcome.course:
             return False
         key = course_key(outcome.course)
-        known = self._db.execute("UPDATE chaos_course SET seen = seen + 1 WHERE topology = ? AND course = ?",
+        was_known = self._db.execute("UPDATE chaos_course SET seen = seen + 1 WHERE topology = ? AND course = ?",
                                  (schedule.topology, key)).rowcount
-        if not known:
+        if not was_known:
             self._db.execute("INSERT INTO chaos_course VALUES (?, ?, ?, 1)",
                              (schedule.topology, key, dump_schedule(schedule)))
-        return not known
+        return not was_known
 
     def hits(self, topology: str | None = None) -> Counter[Hit]:
-        """How often each state, fault and role were hit together, with what was in force: on ``topology``, or
-        anywhere."""
+        """Return how often each situation was hit, on ``topology`` or on any."""
         rows = self._db.execute(
             "SELECT state, fault, role, beside, count(*) FROM chaos_injection JOIN chaos_episode ON episode = id "
             "WHERE ? IS NULL OR topology = ? GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 4", (topology, topology))
         return Counter({Hit(state, fault, role, tuple(filter(None, beside.split("+")))): count
                         for state, fault, role, beside, count in rows})
 
-    def triples(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
-        """The same, whatever else was in force."""
-        found: Counter[tuple[str, str, str]] = Counter()
+    def hit_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
+        """Return how often each (state, fault, role) was hit, whichever other faults were active."""
+        counts: Counter[tuple[str, str, str]] = Counter()
         for hit, count in self.hits(topology).items():
-            found[hit.state, hit.fault, hit.role] += count
-        return found
+            counts[hit.state, hit.fault, hit.role] += count
+        return counts
 
-    def courses(self, topology: str) -> list[tuple[Schedule, int]]:
-        """The schedules whose course was new on ``topology`` when they were played, the oldest first, and how often
-        that course was seen since. One that an older version wrote and that can't be read any more is left out."""
-        found = []
+    def corpus(self, topology: str) -> list[tuple[Schedule, int]]:
+        """Return the schedules that found a new state sequence on ``topology``, oldest first.
+
+        Each comes with how often its sequence was seen. Schedules that this version cannot read are left out.
+        """
+        schedules = []
         for text, seen in self._db.execute("SELECT schedule, seen FROM chaos_course WHERE topology = ? ORDER BY rowid",
                                            (topology,)):
             try:
-                found.append((parse_schedule(parse_yaml(text), "history"), seen))
+                schedules.append((parse_schedule(parse_yaml(text), "history"), seen))
             except (ScheduleError, yaml.YAMLError):
                 continue
-        return found
+        return schedules
 
-    def found(self, night: str, topology: str, kind: str, count: int, folder: str) -> None:
-        """That in ``night`` a finding of ``kind`` was made so often, last in ``folder``; told again, it is replaced."""
+    def record_finding(self, campaign: str, topology: str, kind: str, count: int, folder: str) -> None:
+        """Record that ``campaign`` had ``count`` failures of ``kind``, the last in ``folder``. This replaces an earlier
+        count.
+        """
         self._db.execute("INSERT OR REPLACE INTO chaos_finding VALUES (?, ?, ?, ?, ?)",
-                         (kind, night, topology, count, folder))
+                         (kind, campaign, topology, count, folder))
 
     def findings(self) -> list[tuple[str, str, str, int, str]]:
-        """(night, topology, kind, count, folder) of every finding of every night, the oldest first."""
+        """Return (campaign, topology, kind, count, folder) for every finding of every campaign, oldest first."""
         return list(self._db.execute("SELECT night, topology, kind, count, folder FROM chaos_finding "
                                      "ORDER BY night, topology, kind"))
 
     def failovers(self, topology: str, before: str) -> list[float]:
-        """The failover times (s) that chaos saw on ``topology`` in runs that began before ``before`` (ISO time)."""
+        """Return the failover times, in seconds, of the episodes on ``topology`` that started before ``before`` (ISO
+        time).
+        """
         rows = self._db.execute(
             "SELECT outage.seconds FROM outage JOIN run ON outage.run = run.id WHERE run.topology = ? AND "
             "run.begun < ? AND run.scenario LIKE 'chaos:%' AND outage.finished ORDER BY run.begun, outage.number",
@@ -109,16 +117,16 @@ class Memory:
         return [seconds for seconds, in rows]
 
     def episodes(self) -> list[tuple[str, str, str, str]]:
-        """(begun, topology, profile, verdict) of each, the oldest first."""
+        """Return (start time, topology, profile, verdict) for each episode, oldest first."""
         return list(self._db.execute("SELECT begun, topology, profile, verdict FROM chaos_episode ORDER BY begun, id"))
 
 
 @contextmanager
-def remembered(path: Path | str) -> Iterator[Memory]:
-    """The memory in the history file ``path``; what is learned is kept when the block ends.
+def open_chaos_history(path: Path | str) -> Iterator[ChaosHistory]:
+    """Yield the chaos history in the file ``path``. Changes are committed when the block ends.
 
     Raises:
-        sqlite3.Error: it is no SQLite file, or can't be written.
+        sqlite3.Error: If it is not an SQLite file, or cannot be written.
     """
     with history.opened(path) as db:
-        yield Memory(db)
+        yield ChaosHistory(db)

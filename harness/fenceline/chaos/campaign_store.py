@@ -1,4 +1,5 @@
-"""What a campaign has done: an SQLite file that survives kill -9, so that no episode is lost and none is counted twice.
+"""The record of a campaign's episodes. It is an SQLite file that survives ``kill -9``, so no episode is lost or counted
+twice.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.chaos.outcome import Outcome, outcome_of_json, outcome_to_json
+from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
 from fenceline.core.disk_space import reporting_full_disk
@@ -30,15 +31,15 @@ CREATE TABLE IF NOT EXISTS episode (
 """
 
 
-class NoCampaign(FencelineError):
-    """The file is of another plan, or no campaign at all."""
+class CampaignFileError(FencelineError):
+    """The file is not a campaign, or belongs to another plan."""
 
     status = 2
 
 
 @dataclass(frozen=True)
 class Episode:
-    """The episode ``number``: its ``schedule`` as text, and its ``outcome``, None until it has one."""
+    """One episode. ``schedule`` is YAML text, ``begun`` an ISO time, and ``outcome`` is None until it has finished."""
 
     number: int
     schedule: str
@@ -47,11 +48,11 @@ class Episode:
     seconds: float
 
 
-class Ledger:
-    """The campaign in ``folder``, of ``plan``; made if there is none.
+class CampaignStore:
+    """Opens the campaign of ``plan`` in ``folder``, or creates it.
 
     Raises:
-        NoCampaign: the one that is there is of another plan, or the file is none.
+        CampaignFileError: If the existing file is not a campaign, or belongs to another plan.
         DiskFullError: If there is no space for the file.
         UnsafePathError: If the campaign would write, or remove files, through a symbolic link out of ``folder``.
     """
@@ -65,53 +66,52 @@ class Ledger:
         try:
             with reporting_full_disk(folder):
                 folder.mkdir(parents=True, exist_ok=True)
-                # each change is on the disk before it is acted upon
+                # Each change must be on the disk before the campaign acts on it.
                 self._db = sqlite3.connect(self.path, timeout=30, isolation_level=None)
                 self._db.execute("PRAGMA synchronous = FULL")
                 self._db.executescript(_SCHEMA)
                 self._db.execute("INSERT OR IGNORE INTO fact VALUES ('plan', ?)", (plan.key,))
                 self._db.execute("INSERT OR IGNORE INTO fact VALUES ('spent', '0')")
         except (sqlite3.Error, OSError) as error:
-            raise NoCampaign(f"{self.path}: not a usable campaign: {error}") from error
+            raise CampaignFileError(f"{self.path}: not a usable campaign: {error}") from error
         if self._fact("plan") != plan.key:
-            raise NoCampaign(f"{self.path}: this campaign was begun with another plan: name another folder with "
-                             "--output, or take the plan of that one")
+            raise CampaignFileError(f"{self.path}: this campaign was started with another plan: use that plan, or name another folder with --output")
 
     def _fact(self, name: str) -> str:
         return self._db.execute("SELECT value FROM fact WHERE name = ?", (name,)).fetchone()[0]
 
     @property
-    def spent(self) -> float:
-        """The seconds for which it has run, in all sessions."""
+    def elapsed_s(self) -> float:
+        """The campaign's running time, over all sessions."""
         return float(self._fact("spent"))
 
-    def spend(self, seconds: float) -> None:
-        """Adds to it."""
-        self._db.execute("UPDATE fact SET value = ? WHERE name = 'spent'", (repr(self.spent + seconds),))
+    def add_elapsed(self, seconds: float) -> None:
+        """Add ``seconds`` to the running time."""
+        self._db.execute("UPDATE fact SET value = ? WHERE name = 'spent'", (repr(self.elapsed_s + seconds),))
 
     def begin(self, number: int, schedule: str, begun: str) -> None:
-        """The episode ``number`` is about to be played; one that is there already keeps its schedule."""
+        """Record that the episode ``number`` starts. An episode that is already recorded keeps its schedule."""
         self._db.execute("INSERT OR IGNORE INTO episode VALUES (?, ?, ?, NULL, NULL)", (number, schedule, begun))
 
     def end(self, number: int, outcome: Outcome, seconds: float) -> bool:
-        """What it came to; returns False, and changes nothing, where that is known already."""
+        """Record an episode's outcome. Return False, and change nothing, if it already has one."""
         return bool(self._db.execute(
             "UPDATE episode SET outcome = ?, seconds = ? WHERE number = ? AND outcome IS NULL",
             (outcome_to_json(outcome), seconds, number)).rowcount)
 
-    def entries(self) -> Iterator[Episode]:
-        """Every episode, by its number."""
+    def episodes(self) -> Iterator[Episode]:
+        """Yield all episodes, ordered by number."""
         for number, schedule, begun, outcome, seconds in self._db.execute(
                 "SELECT number, schedule, begun, outcome, seconds FROM episode ORDER BY number"):
             yield Episode(number, schedule, begun, self._outcome(number, outcome) if outcome else None, seconds or 0.0)
 
     def _outcome(self, number: int, text: str) -> Outcome:
         """Return the saved outcome. Its run folder is inside this campaign, also if that was moved or is foreign."""
-        outcome = outcome_of_json(text)
-        place, run = self.path.parent / EPISODES / f"{number:05d}", Path(os.path.normpath(outcome.folder))
-        if not outcome.folder or place in (run, run.parent):
+        outcome = outcome_from_json(text)
+        episode_folder, run = self.path.parent / EPISODES / f"{number:05d}", Path(os.path.normpath(outcome.folder))
+        if not outcome.folder or episode_folder in (run, run.parent):
             return outcome
-        return replace(outcome, folder=str(place if run.name in (place.name, "..") else place / run.name))
+        return replace(outcome, folder=str(episode_folder if run.name in (episode_folder.name, "..") else episode_folder / run.name))
 
     def check(self, own: Sequence[Path], planned: Sequence[str] = ()) -> None:
         """Check the episodes of earlier sessions, which may be somebody else's.
@@ -127,24 +127,24 @@ class Ledger:
         """
         try:
             float(self._fact("spent"))
-            entries = [(parse_yaml(entry.schedule), datetime.fromisoformat(entry.begun)) for entry in self.entries()]
+            entries = [(parse_yaml(entry.schedule), datetime.fromisoformat(entry.begun)) for entry in self.episodes()]
         except (sqlite3.Error, yaml.YAMLError, ValueError, TypeError, AttributeError) as error:
-            raise NoCampaign(f"{self.path}: not a usable campaign: {error}") from error
+            raise CampaignFileError(f"{self.path}: not a usable campaign: {error}") from error
         schedules = [parse_schedule(raw, str(self.path)) for raw, _ in entries]
         for schedule in {schedule.topology: schedule for schedule in schedules}.values():
             if schedule.topology not in planned:
                 check_topology_path(schedule, self.path, own)
 
-    def open_ones(self) -> list[Episode]:
-        """Those that were begun and have no outcome: they are played first."""
-        return [entry for entry in self.entries() if entry.outcome is None]
+    def unfinished(self) -> list[Episode]:
+        """Return the episodes that were started and have no outcome."""
+        return [episode for episode in self.episodes() if episode.outcome is None]
 
     @property
     def next_number(self) -> int:
-        """Of the first episode that was not begun."""
+        """The number of the first episode that has not been started."""
         last = self._db.execute("SELECT max(number) FROM episode").fetchone()[0]
         return 0 if last is None else last + 1
 
     def close(self) -> None:
-        """Closes the file."""
+        """Close the file."""
         self._db.close()

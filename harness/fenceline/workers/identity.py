@@ -1,4 +1,4 @@
-"""What this installation runs: by which two hosts of a fleet see whether they play the same game."""
+"""Identifies this installation, so that a client can refuse workers that run something else."""
 
 from __future__ import annotations
 
@@ -7,5 +7,5 @@ from fenceline.machines.image import recipe_key
 
 
 def identity() -> dict[str, str]:
-    """What this host runs, as a campaign compares it with its workers."""
+    """Return the hashes of Fenceline's code and of the guest image's recipe, by name."""
     return {"code": code_key(), "guest image": recipe_key()}

@@ -1,0 +1,84 @@
+"""Confirms a campaign's findings by running their schedules again, on a new cluster and possibly another driver."""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from fenceline.chaos.campaign import Campaign
+from fenceline.chaos.campaign_store import Episode
+from fenceline.chaos.outcome import Outcome
+from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
+from fenceline.model.documents import parse_yaml
+
+#: Identifies a finding: (topology name, ``Outcome.kind``).
+FindingKey = tuple[str, str]
+
+
+@dataclass(frozen=True)
+class ConfirmPlan:
+    """The plan of a confirmation on ``driver``. It has no time limit, because the number of episodes is fixed."""
+
+    driver: str
+    length: float
+    disk: int
+    hang: float
+    episodes: int = 0
+    time: float = float("inf")
+
+    @property
+    def key(self) -> str:
+        """A hash that detects a resumption with a different plan."""
+        return hashlib.sha256(self.driver.encode()).hexdigest()[:12]
+
+
+@dataclass
+class Confirmation(Campaign):
+    """A campaign that runs the given ``schedules`` in order."""
+
+    schedules: list[Schedule] = field(default_factory=list)
+
+    def _schedule(self, number: int) -> Schedule:
+        return self.schedules[number]
+
+
+def first_episode_per_finding(episodes: Iterable[Episode]) -> dict[FindingKey, tuple[Schedule, Outcome]]:
+    """Return the schedule and outcome of the first episode of each finding."""
+    first_episodes: dict[FindingKey, tuple[Schedule, Outcome]] = {}
+    for episode in episodes:
+        if episode.outcome is not None and episode.outcome.failed:
+            schedule = parse_schedule(parse_yaml(episode.schedule), "campaign")
+            first_episodes.setdefault((schedule.topology, episode.outcome.kind), (schedule, episode.outcome))
+    return first_episodes
+
+
+def confirmation_schedules(schedules: Iterable[Schedule], driver: str, times: int, started: Iterable[str]) -> list[Schedule]:
+    """Return the schedules that run each of ``schedules`` on ``driver`` the given number of ``times``.
+
+    Args:
+        started: The YAML text of the schedules of earlier sessions. They come first, so that they keep their numbers.
+    """
+    earlier = [parse_schedule(parse_yaml(text), "campaign") for text in started]
+    run_counts = Counter(dump_schedule(started_schedule) for started_schedule in earlier)
+    missing = []
+    for schedule in schedules:
+        repetition = schedule.model_copy(update={"driver": driver})
+        missing += [repetition] * max(0, times - run_counts[dump_schedule(repetition)])
+    return earlier + missing
+
+
+def confirmation_summaries(findings: Mapping[FindingKey, tuple[Schedule, Outcome]], driver: str, episodes: Iterable[Episode]) -> dict[FindingKey, str]:
+    """Return how often each finding was reproduced on ``driver``, as text such as "uml: 1 of 2"."""
+    runs: dict[str, list[Outcome]] = defaultdict(list)
+    for episode in episodes:
+        if episode.outcome is not None:
+            runs[episode.schedule].append(episode.outcome)
+    summaries = {}
+    for kind, (schedule, outcome) in findings.items():
+        reruns = runs[dump_schedule(schedule.model_copy(update={"driver": driver}))]
+        if reruns:
+            reproduced = sum(outcome.broken[0] in rerun.broken for rerun in reruns)
+            summaries[kind] = f"{driver}: {reproduced} of {len(reruns)}"
+    return summaries

@@ -1,0 +1,36 @@
+"""Sets up an episode runner with its own cluster pool on this host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from fenceline.chaos.episode import EpisodeRunner
+from fenceline.cluster.cluster import ClusterOptions
+from fenceline.core.progress import Progress
+from fenceline.core.project import Project
+from fenceline.faults.requirements import unmet_requirements, local_environment
+from fenceline.scenario.pool import ClusterPool
+
+
+@contextmanager
+def episode_runner(folder: Path, project: Project, driver: str, uri: str | None, history: Path | None,
+             log_progress: Callable[[str], None], reuse_worlds: bool = False) -> Iterator[EpisodeRunner]:
+    """Yield a runner for machines of ``driver``. Its clusters are removed when the block ends, also on Ctrl-C.
+
+    Args:
+        folder: The parent of the run folders.
+        uri: The libvirt URI, or None for a private daemon.
+        history: The SQLite file in which results are recorded, if any.
+        log_progress: Receives each line of progress.
+    """
+    host = local_environment(driver, uri)
+
+    def unsupported_reason(fault: str) -> str | None:
+        return next(iter(unmet_requirements([fault], host)), None)
+    pool = ClusterPool(ClusterOptions(driver, uri), Progress(log_progress), reuse_worlds=reuse_worlds)
+    try:
+        yield EpisodeRunner(pool, folder, project.topologies, unsupported_reason, history)
+    finally:
+        pool.close()

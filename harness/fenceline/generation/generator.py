@@ -1,0 +1,417 @@
+"""Generates schedules. The same seed, topology, profile and version give the same schedule on every host."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from importlib.metadata import version
+from typing import Any
+
+from fenceline.chaos.random_stream import RandomStream
+from fenceline.generation.moments import DELAYS_S, Moment, failover_moments
+from fenceline.chaos.profile import Profile, family
+from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule, ends_after, resolved, service_of, topology_key
+from fenceline.chaos.sentence import Speaker
+from fenceline.chaos.states import State
+from fenceline.chaos.survive import Survival, Taken
+from fenceline.core.distribution import DISTRIBUTION
+from fenceline.core.errors import FaultError, FencelineError
+from fenceline.faults import FAULTS, duration_of, make_fault
+from fenceline.faults.base import affected_part_of
+from fenceline.faults.claims import claims_of
+from fenceline.faults.compatibility import incompatibility
+from fenceline.faults.parameters import NODE, Count, Number, NameList, types_of
+from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
+from fenceline.model import damage
+from fenceline.model.topology import Topology
+from fenceline.scenario.roles import roles
+
+#: How many candidates are tried for an action that is compatible with the earlier ones.
+_MAX_ATTEMPTS = 8
+#: From how many compatible candidates guided generation chooses.
+_GUIDED_CANDIDATES = 12
+#: The shares of guided actions that are timed into a failover, and that wait for one of its moments.
+_IN_FAILOVER_SHARE, _ANCHORED_SHARE = 0.35, 0.4
+#: The extra weight of the first action that costs a node. Every state except "steady" needs such a loss.
+_FIRST_LOSS_WEIGHT = 4.0
+#: Assumed durations, used only to predict the state that an action will hit.
+_FENCING_S, _TAKEOVER_S = 1.5, 6.0
+#: A numeric parameter is its sample value times one of these.
+_FACTORS = (0.5, 1.0, 1.0, 2.0)
+
+
+@dataclass(frozen=True)
+class Hit:
+    """The situation in which a fault is injected.
+
+    Attributes:
+        state: The cluster's state, a value of ``State``.
+        fault: The fault's name.
+        role: The role of its target.
+        concurrent_faults: The names of the other active faults.
+        earlier_faults: (name, role of the target) of each earlier fault of the schedule.
+    """
+
+    state: str
+    fault: str
+    role: str
+    concurrent_faults: tuple[str, ...] = ()
+    earlier_faults: tuple[tuple[str, str], ...] = ()
+
+
+#: Returns the relative weight of a hit. 1 is neutral.
+HitWeight = Callable[[Hit], float]
+
+
+@dataclass(frozen=True)
+class _Draft:
+    action: Action
+    footprint: Taken
+    hit: Hit
+    #: The nodes that the cluster may lose through this action, which would start a failover.
+    lost_nodes: frozenset[str] = frozenset()
+
+
+class ScheduleGenerator:
+    """Generates schedules from one profile for one topology.
+
+    Args:
+        service: The service that clients probe. The default is the topology's first.
+        title: The profile's name, for the schedule.
+        changes: Overrides that were applied to the topology, for the schedule.
+        topology_name: The name or path by which a schedule refers to the topology. The default is its own name.
+
+    Raises:
+        ScheduleError: If the topology has no such service.
+        FaultError: If no fault of the profile applies to the topology.
+    """
+
+    def __init__(self, topology: Topology, profile: Profile, service: str | None = None, title: str = "",
+                 changes: dict[str, Any] | None = None, topology_name: str | None = None) -> None:
+        self.topology, self.profile, self.topology_name = topology, profile, topology_name or topology.name
+        self.service = service_of(topology, service)
+        self.title, self.changes = title, changes
+        self._key, self._version = topology_key(topology), version(DISTRIBUTION)
+        self._survival = Survival(topology)
+        self._step_writer = Speaker(topology, self.service)
+        self._detection_s = damage.patience_s(topology)
+        self._moments: tuple[Moment, ...] = failover_moments(topology, self.service)
+        self._sample_faults: dict[tuple[str, str, tuple[str, ...]], Any] = {}
+        self._impact_cache: dict[str, tuple[tuple, frozenset]] = {}
+        self._role_of: dict[str, str] = {}
+        node_order = topology.preferred_nodes(self.service)
+        weights = {name: weight for name, weight in profile.weights().items()
+                   if any(self._sample_fault(name, sample, node_order) is not None for sample in chaos_samples(FAULTS[name]))}
+        if not weights:
+            raise FaultError(f"no fault of the profile {title or 'given'} applies to the topology {topology.name}")
+        self.names, self._weights = list(weights), list(weights.values())
+
+    def generate(self, seed: int, length_s: float, driver: str = "auto", prefer: HitWeight | None = None) -> Schedule:
+        """Return a schedule of ``length_s`` seconds. With ``prefer``, the choice of actions is guided by its weights.
+        """
+        stream = RandomStream(seed, self._key, self.profile.key, "schedule")
+        return self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
+
+    def mutate(self, base: Schedule, seed: int, prefer: HitWeight | None = None) -> Schedule:
+        """Return a schedule that starts with some actions of ``base`` and continues differently."""
+        stream = RandomStream(seed, base.key, "grow")
+        # Keeping all of them would only repeat ``base``.
+        kept = base.actions[:stream.below(max(1, len(base.actions) - 1)) + 1]
+        start_s = max((action.at for action in kept if action.at is not None), default=0.0)
+        start_s = round(start_s + stream.between(*self.profile.rest), 1)
+        drafts = self._fill(stream, self._drafts_of(kept, base.length), start_s, base.length, prefer)
+        return self._schedule(seed, base.length, base.driver, drafts)
+
+    def predicted_hits(self, schedule: Schedule) -> list[Hit]:
+        """Predict the situation in which each action of ``schedule`` will be injected."""
+        return [draft.hit for draft in self._drafts_of(schedule.actions, schedule.length)]
+
+    def _drafts_of(self, actions: Sequence[Action], length_s: float) -> list[_Draft]:
+        drafts: list[_Draft] = []
+        for action in actions:
+            drafts.append(self._draft_of(action, length_s, drafts))
+        return drafts
+
+    def _schedule(self, seed: int, length_s: float, driver: str, drafts: Sequence[_Draft]) -> Schedule:
+        return Schedule(fenceline=self._version, topology=self.topology_name, service=self.service,
+                        changes=self.changes, topology_key=self._key, driver=driver, seed=seed,
+                        profile=self.title or None, ground=self.profile.ground, length=length_s,
+                        actions=_sorted_by_time([draft.action for draft in drafts]))
+
+    # Choosing actions.
+
+    def _fill(self, stream: RandomStream, drafts: list[_Draft], start_s: float, length_s: float,
+                prefer: HitWeight | None) -> list[_Draft]:
+        all_drafts = list(drafts)
+        now_s = start_s or stream.between(*self.profile.rest)
+        if not all_drafts and now_s >= length_s > self.profile.rest[0]:  # The schedule would be empty.
+            now_s = (self.profile.rest[0] + length_s) / 2
+        while now_s < length_s:
+            draft = self._next_draft(stream, all_drafts, now_s, length_s, prefer)
+            if draft is not None:
+                all_drafts.append(draft)
+            now_s = round(now_s + stream.between(*self.profile.rest), 1)
+        return all_drafts
+
+    def _next_draft(self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float,
+              prefer: HitWeight | None) -> _Draft | None:
+        candidates: list[_Draft] = []
+        for _ in range(_MAX_ATTEMPTS if prefer is None else 2 * _GUIDED_CANDIDATES):
+            draft = self._candidate(stream, drafts, now_s, length_s, prefer is not None)
+            if draft is not None and self._is_compatible(draft.footprint, [other.footprint for other in drafts]):
+                candidates.append(draft)
+                if prefer is None or len(candidates) == _GUIDED_CANDIDATES:
+                    break
+        if not candidates:
+            return None
+        if prefer is None:
+            return candidates[0]
+        no_node_lost_yet = not any(draft.lost_nodes for draft in drafts)
+        return stream.weighted_choice(candidates, [max(1e-9, prefer(draft.hit)) * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and draft.lost_nodes else 1.0)
+                                        for draft in candidates])
+
+    def _choose_timing(self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, guided: bool) -> dict[str, Any]:
+        """Return the timing fields of the next action: ``at``, or ``after`` and ``delay``.
+
+        Guided generation may also place the action inside a failover that one of ``drafts`` starts.
+        """
+        loss_times_s = [draft.action.at for draft in drafts if draft.lost_nodes and draft.action.at is not None] if guided else []
+        if loss_times_s and stream.happens(_IN_FAILOVER_SHARE):
+            # Each phase of the failover is equally likely, however short it is.
+            edges = (0.1, self._detection_s, self._detection_s + _FENCING_S, self._detection_s + _FENCING_S + _TAKEOVER_S)
+            phase = stream.below(len(edges) - 1)
+            at_s = round(stream.choice(loss_times_s) + edges[phase] + stream.uniform() * (edges[phase + 1] - edges[phase]), 1)
+            if at_s < length_s:
+                return {"at": at_s}
+        anchored_share = self.profile.anchored and (_ANCHORED_SHARE if guided else self.profile.anchored)
+        # An action whose moment never comes would be wasted.
+        lost = frozenset().union(*(draft.lost_nodes for draft in drafts))
+        possible_moments = [moment for moment in self._moments if not (guided and moment.loss_of and lost.isdisjoint(moment.loss_of))]
+        if drafts and possible_moments and stream.happens(anchored_share):
+            return {"after": stream.choice(possible_moments).text, "delay": stream.choice(DELAYS_S)}
+        return {"at": now_s}
+
+    def _candidate(self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float,
+                 guided: bool) -> _Draft | None:
+        name = stream.weighted_choice(self.names, self._weights)
+        node_order = tuple(stream.shuffled(self.topology.preferred_nodes(self.service)))
+        sample = stream.choice(chaos_samples(FAULTS[name]))
+        fault = self._sample_fault(name, sample, node_order)
+        if fault is None or not drafts and self._is_ineffective_at_start(fault):
+            return None
+        fault = self._varied(stream, fault)
+        ends_by_itself = duration_of(fault) is not None
+        timing = self._choose_timing(stream, drafts, now_s, length_s, guided)
+        seconds = min(stream.between(*self.profile.lasts), round(max(1.0, length_s - timing.get("at", now_s)), 1))
+        if ends_by_itself:
+            fault = _with_parameter(fault, "seconds", seconds) or fault
+        stays = ends_after(fault) is None and self.profile.staying and stream.happens(self.profile.staying)
+        parameters = self._parameters(fault)
+        on_active_node = self._retargeted_to_active_node(parameters, type(fault))
+        # Some steps can only name the active node.
+        if stream.happens(self.profile.moving) or getattr(fault, "on_serving", None) or (
+                not self._has_step(name, parameters) and self._has_step(name, on_active_node)):
+            parameters = on_active_node
+        if guided and (survivor := self._surviving_target(parameters.get("node"), timing, drafts)):
+            parameters = parameters | {"node": survivor}
+            if getattr(fault, "on_serving", None) or not self._has_step(name, parameters):
+                return None
+        try:
+            action = Action.model_validate({"fault": name, "with": parameters, **timing,
+                                            **({} if ends_by_itself or stays else {"for": seconds})})
+            is_retargeted = guided or SERVES_NOW in parameters.values()
+            if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
+                return None
+            return self._draft_of(action, length_s, drafts)
+        except FencelineError:
+            return None  # The fault does not apply to one of the nodes that may be active then.
+
+    def _is_ineffective_at_start(self, fault: Any) -> bool:
+        """Return whether ``fault`` needs an inactive node, but targets the node that is active at the start."""
+        home = self.topology.preferred_nodes(self.service)[0]
+        return getattr(fault, "on_serving", None) is False and home in fault.targets
+
+    def _surviving_target(self, node: str | None, timing: dict[str, Any], drafts: Sequence[_Draft]) -> str | None:
+        """Return the node that takes over, if ``node`` will probably be down at that time and the action be skipped."""
+        lost = next((draft.lost_nodes for draft in reversed(drafts) if draft.lost_nodes), frozenset())
+        state = self._predict_state(timing.get("at"), timing.get("after"), drafts)
+        if state not in (State.FENCING, State.TAKING_OVER) or node not in (SERVES_NOW, *lost):
+            return None
+        return next((candidate for candidate in self.topology.preferred_nodes(self.service) if candidate not in lost), None)
+
+    def _draft_of(self, action: Action, length_s: float, drafts: Sequence[_Draft]) -> _Draft:
+        footprint = self.footprint(action, length_s)
+        impact = footprint.costs[0]  # The impact if the service has not moved.
+        lost_nodes = (impact.lost | self._survival.victims(impact)) & set(self.topology.service_nodes)
+        return _Draft(action, footprint, self._predict_hit(action, footprint, drafts), lost_nodes)
+
+    def _has_step(self, name: str, parameters: dict[str, Any]) -> bool:
+        return self._step_writer.says(Action.model_construct(fault=name, parameters=parameters)) is not None
+
+    def _parameters(self, fault: Any) -> dict[str, Any]:
+        """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in the topology's order.
+        """
+        parameters, nodes = {}, list(self.topology.nodes)
+        for parameter in dataclasses.fields(fault):
+            value = getattr(fault, parameter.name)
+            kind = types_of(type(fault))[parameter.name]
+            if isinstance(kind, NameList) and kind.entity is NODE and set(value) <= set(nodes):
+                value = tuple(sorted(value, key=nodes.index))
+            if parameter.default is dataclasses.MISSING or value != parameter.default:
+                parameters[parameter.name] = _tuples_to_lists(value)
+        return parameters
+
+    def _sample_fault(self, name: str, sample: str, order: tuple[str, ...]) -> Any:
+        key = name, sample, order
+        if key not in self._sample_faults:
+            self._sample_faults[key] = fault_from_sample(RoleMap(self.topology, order, self.service), name, sample)
+        return self._sample_faults[key]
+
+    def _varied(self, stream: RandomStream, fault: Any) -> Any:
+        """Return ``fault`` with its numeric parameters scaled at random."""
+        step_parameters = {word for says in getattr(fault, "says", ()) for kind in says.texts for word, _ in says.words(kind)}
+        for name, kind in types_of(type(fault)).items():
+            if not isinstance(kind, Number) or isinstance(kind, Count) or name not in step_parameters:
+                continue
+            value = _rounded(getattr(fault, name) * stream.choice(_FACTORS))
+            fault = _with_parameter(fault, name, value) or fault
+        return fault
+
+    def _retargeted_to_active_node(self, parameters: dict[str, Any], cls: type) -> dict[str, Any]:
+        """Return ``parameters`` with the target replaced by "the node that serves now", where that is possible."""
+        if self.topology.services[self.service].active == "all" or getattr(cls, "on_serving", None) is False:
+            return parameters
+        nodes = self.topology.preferred_nodes(self.service)
+        for name, kind in types_of(cls).items():
+            if kind is NODE and parameters.get(name) in nodes:
+                return parameters | {name: SERVES_NOW}
+        return parameters
+
+    # Impact and compatibility.
+
+    def footprint(self, action: Action, length_s: float) -> Taken:
+        """Return the impact of ``action`` in a schedule of ``length_s`` seconds.
+
+        An action that waits for a moment is assumed to be active throughout.
+
+        Raises:
+            FaultError: If there is no such fault, or its parameters name something that does not exist.
+        """
+        impacts, claims = self._impacts_and_claims(action)
+        is_admin = family(action.fault) == "administration"
+        if action.at is None:
+            return Taken(0.0, length_s, math.inf, impacts, claims, is_admin)
+        seconds = action.lasts if action.lasts is not None else self._ends_after(action)
+        end_s = max(length_s, action.at) if seconds is None else action.at + seconds
+        return Taken(action.at, end_s, self._survival.over(end_s, impacts), impacts, claims, is_admin)
+
+    def _faults(self, action: Action) -> list[Any]:
+        node_by_role = roles(self.topology, self.service, self.topology.preferred_nodes(self.service)[0])
+
+        def node_of(serving: str) -> Callable[[str], str]:
+            def name(text: str) -> str:
+                if text == SERVES_NOW:
+                    return serving
+                return node_by_role.get(text, text.removeprefix("node "))
+            return name
+        follows_service = SERVES_NOW in action.parameters.values()
+        possible_active_nodes = self.topology.preferred_nodes(self.service) if follows_service else ("",)
+        return [make_fault(action.fault, **resolved(action.fault, action.parameters, node_of(node))) for node in possible_active_nodes]
+
+    def _ends_after(self, action: Action) -> float | None:
+        return ends_after(self._faults(action)[0])  # The duration does not depend on the target.
+
+    def _impacts_and_claims(self, action: Action) -> tuple[tuple, frozenset]:
+        key = f"{action.fault} {action.parameters}"
+        if key not in self._impact_cache:
+            faults = self._faults(action)
+            self._impact_cache[key] = (
+                tuple(dict.fromkeys(fault.costs(self.topology) for fault in faults)),
+                frozenset((claim.resource, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)))
+        return self._impact_cache[key]
+
+    def _is_compatible(self, footprint: Taken, others: Sequence[Taken]) -> bool:
+        """Return whether the profile allows an action with ``footprint`` in addition to ``others``."""
+        overlapping = [other for other in others if other.overlaps(footprint)]
+        # The time of an anchored action is unknown, so it is counted only against other anchored actions.
+        same_timing = [other for other in others if math.isinf(other.over) is math.isinf(footprint.over)]
+        if sum(other.begin < footprint.end and footprint.begin < other.end for other in same_timing) >= self.profile.at_once:
+            return False
+        if any(footprint.clashes(other) for other in others):
+            return False
+        if self.profile.ground == "survivable":
+            return self._survival.bears([footprint, *overlapping])
+        if self.profile.ground == "maintenance":
+            if footprint.is_admin:
+                return self._survival.bears([footprint, *(other for other in overlapping if other.is_admin)])
+            return all(other.is_admin for other in overlapping)
+        return True
+
+    def _predict_hit(self, action: Action, footprint: Taken, drafts: Sequence[_Draft]) -> Hit:
+        """Predict the situation in which ``action`` will be injected."""
+        key = f"{action.fault} {action.parameters}"
+        if key not in self._role_of:
+            self._role_of[key] = self._predict_role(action)
+        concurrent_faults = tuple(sorted({other.action.fault for other in drafts
+                               if other.action.at is not None and action.at is not None
+                               and other.footprint.begin <= action.at < other.footprint.end}))
+        return Hit(self._predict_state(action.at, action.after, drafts), action.fault, self._role_of[key], concurrent_faults,
+                   tuple((other.hit.fault, other.hit.role) for other in drafts))
+
+    def _predict_state(self, at_s: float | None, after: str | None, drafts: Sequence[_Draft]) -> State:
+        if at_s is None:
+            return next((moment.state for moment in self._moments if moment.text == after), State.STEADY)
+        losses = [draft for draft in drafts if draft.lost_nodes and draft.footprint.begin <= at_s < draft.footprint.over
+                 and draft.action.at is not None]
+        if not losses:
+            return State.STEADY
+        since_s = at_s - max(draft.footprint.begin for draft in losses)
+        if since_s < self._detection_s:
+            return State.DETECTING
+        since_s -= self._detection_s
+        if since_s < _FENCING_S and self.topology.fencing.method != "none":
+            return State.FENCING
+        return State.TAKING_OVER if since_s < _FENCING_S + _TAKEOVER_S else State.DEGRADED
+
+    def _predict_role(self, action: Action) -> str:
+        """Predict the role of the action's first target."""
+        if part := affected_part_of(action.fault):
+            return part
+        if SERVES_NOW in action.parameters.values():
+            return "serves"
+        targets = [node for fault in self._faults(action) for node in fault.targets]
+        if not targets:
+            return "cluster"
+        role = self.topology.nodes[targets[0]].role if targets[0] in self.topology.nodes else "client"
+        if role not in ("cluster", "remote"):
+            return role.replace("-", " ")
+        return "serves" if targets[0] == self.topology.preferred_nodes(self.service)[0] else "stands by"
+
+
+def _sorted_by_time(actions: Sequence[Action]) -> tuple[Action, ...]:
+    """Sort ``actions`` by time. An anchored action stays behind the action that was generated before it."""
+    keyed, at = [], 0.0
+    for action in actions:
+        at = action.at if action.at is not None else at
+        keyed.append((at, action))
+    return tuple(action for _, action in sorted(keyed, key=lambda pair: pair[0]))
+
+
+def _rounded(value: float) -> float:
+    """Round ``value`` to three significant digits."""
+    return float(f"{value:.3g}")
+
+
+def _with_parameter(fault: Any, name: str, value: Any) -> Any | None:
+    """Return ``fault`` with another value for the parameter ``name``, or None if that value is invalid."""
+    try:
+        parsed = types_of(type(fault))[name].parse(value)
+        return replace(fault, **{name: parsed})
+    except (KeyError, ValueError, FencelineError):
+        return None
+
+
+def _tuples_to_lists(value: Any) -> Any:
+    return [_tuples_to_lists(part) for part in value] if isinstance(value, tuple) else value

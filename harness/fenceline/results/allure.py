@@ -1,0 +1,90 @@
+"""Writes a campaign as Allure results, with one test for each episode.
+
+``allure generate`` or ``fenceline report`` turns them into a report.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+from allure_commons.logger import AllureFileLogger
+from allure_commons.model2 import Attachment, Label, Link, Parameter, Status, StatusDetails, TestResult
+from allure_commons.types import AttachmentType, LabelType
+from allure_commons.utils import uuid4
+
+from fenceline.chaos.campaign_store import Episode
+from fenceline.results.summary import Finding, CampaignSummary
+from fenceline.model.documents import parse_yaml
+from fenceline.model.verdict import Verdict
+from fenceline.report.allure_html import RESULTS
+from fenceline.report.attachments import LARGEST_PICTURE
+from fenceline.report.timeline import SVG_FILE
+from fenceline.report.untrusted import safe_svg
+
+#: Any other verdict is shown as broken, as it is for a scenario.
+_STATUSES = {Verdict.PASS: Status.PASSED, Verdict.FAIL: Status.FAILED}
+
+
+def write_allure(summary: CampaignSummary, folder: Path) -> Path:
+    """Replace the Allure results below ``folder`` with those of ``summary``, and return their folder.
+
+    Raises:
+        OSError: If they cannot be written.
+    """
+    results = folder / RESULTS
+    logger = AllureFileLogger(results, clean=True)
+    findings = {(finding.topology, finding.kind): finding for finding in summary.findings}
+    for episode in summary.episodes:
+        logger.report_result(_result(summary, episode, findings, logger))
+    return results
+
+
+def _result(summary: CampaignSummary, episode: Episode, findings: dict[tuple[str, str], Finding],
+            logger: AllureFileLogger) -> TestResult:
+    schedule, outcome = parse_yaml(episode.schedule), episode.outcome
+    topology, profile, seed = schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0)
+    name = f"chaos.{topology}: {profile}, seed {seed}"
+    identity = hashlib.md5(name.encode(), usedforsecurity=False).hexdigest()
+    start_ms = round(datetime.fromisoformat(episode.begun).timestamp() * 1000)
+    result = TestResult(
+        uuid=uuid4(), name=f"episode {episode.number}: {profile}, seed {seed}", fullName=name, historyId=identity,
+        testCaseId=identity, start=start_ms, stop=start_ms + round(episode.seconds * 1000),
+        parameters=[Parameter("topology", topology), Parameter("profile", profile), Parameter("seed", str(seed))],
+        labels=[Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"), Label(LabelType.SUITE, topology),
+                Label(LabelType.SUB_SUITE, profile), Label(LabelType.EPIC, "chaos"),
+                Label(LabelType.FEATURE, topology), Label(LabelType.STORY, profile)])
+    result.attachments.append(_attach(episode.schedule.encode(), "schedule", AttachmentType.YAML, logger))
+    if outcome is None:
+        result.status, result.statusDetails = Status.SKIPPED, StatusDetails(message="it did not finish")
+        return result
+    result.status = _STATUSES.get(outcome.verdict, Status.BROKEN)
+    result.labels.append(Label("verdict", str(outcome.verdict)))
+    finding = findings.get((topology, outcome.kind)) if outcome.failed else None
+    state = None if finding is None else "new" if finding.is_new else "known"
+    result.statusDetails = StatusDetails(
+        known=state == "known", message=f"verdict {outcome.verdict}: {outcome.reason}",
+        trace=finding and f"{state}: {finding.kind}\n{finding.count} times in this campaign, seen in {finding.campaign_count} campaigns, first in {finding.first}" + (f"\nreproduced on {finding.confirmation}" if finding.confirmation else ""))
+    if state is not None:
+        result.labels.append(Label(LabelType.TAG, f"{state} finding"))
+    if outcome.folder:
+        run = Path(outcome.folder)
+        result.links.append(Link("link", run.resolve().as_uri(), f"run folder {run.name}"))
+        picture = _timeline(run)
+        if picture:
+            result.attachments.append(_attach(picture, "timeline", AttachmentType.SVG, logger))
+    return result
+
+
+def _timeline(run: Path) -> bytes:
+    """Return the run's timeline as SVG. It is empty if the file is missing or too large."""
+    picture = safe_svg(run / SVG_FILE).encode()
+    return picture if len(picture) <= LARGEST_PICTURE else b""
+
+
+def _attach(body: bytes, name: str, kind: Any, logger: AllureFileLogger) -> Attachment:
+    source = f"{uuid4()}-attachment.{kind.extension}"
+    logger.report_attached_data(body, source)
+    return Attachment(name, source, kind.mime_type)

@@ -1,0 +1,63 @@
+"""Collects the content of a campaign's report page, which ``fenceline.report.chaos_page`` renders."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from fenceline.chaos.campaign_store import Episode
+from fenceline.chaos.history import ChaosHistory
+from fenceline.results.summary import Finding, CampaignSummary, topology_of_episode
+from fenceline.chaos.states import State
+from fenceline.model.documents import parse_yaml
+from fenceline.report.chaos_page import Line, Row, chaos_page, picture_of
+from fenceline.report.coverage import coverage_svg, coverage_text
+
+
+def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path) -> str:
+    """Return the HTML of the campaign's report. Its links are relative to ``folder``."""
+    counts = history.hit_counts()
+    states, faults = [str(state) for state in State], sorted({fault for _, fault, _ in counts})
+    notes = [summary.tally]
+    if summary.inconclusive_reason:
+        notes.append(f"The campaign is inconclusive: {summary.inconclusive_reason}.")
+    rows = [_finding_row(finding, "new" if finding.is_new else "known", folder) for finding in summary.findings]
+    rows += [_finding_row(finding, "gone", folder) for finding in summary.vanished]
+    return chaos_page(summary.name, rows, [_episode_line(episode, folder) for episode in summary.episodes],
+                      coverage_svg(counts, states, faults), coverage_text(counts, states, faults),
+                      _times(summary, history), notes)
+
+
+def _finding_row(finding: Finding, state: str, folder: Path) -> Row:
+    return Row(state, finding.topology, finding.kind, finding.count, finding.first, finding.last,
+               _link(finding.folder, folder), finding.confirmation)
+
+
+def _link(run_folder: str, folder: Path) -> str:
+    """Return the path from ``folder`` to the run folder, or "" if the disk limit has removed it."""
+    return os.path.relpath(run_folder, folder) if run_folder and Path(run_folder).exists() else ""
+
+
+def _episode_line(episode: Episode, folder: Path) -> Line:
+    schedule, outcome = parse_yaml(episode.schedule), episode.outcome
+    return Line(episode.number, schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0),
+                str(outcome.verdict) if outcome else "UNKNOWN", outcome.reason if outcome else "did not finish",
+                " > ".join(outcome.course) if outcome else "",
+                _link(outcome.folder, folder) if outcome else "",
+                picture_of(Path(outcome.folder), episode.number) if outcome and outcome.folder else "")
+
+
+def _times(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[str, list[float], list[float]]]:
+    """Return (title, seconds in this campaign, seconds in earlier ones) for each topology's failover and recovery
+    times.
+    """
+    series = []
+    begun = min((episode.begun for episode in summary.episodes), default="")
+    for topology in sorted({topology_of_episode(episode) for episode in summary.episodes}):
+        outcomes = [episode.outcome for episode in summary.episodes
+                if topology_of_episode(episode) == topology and episode.outcome is not None]
+        earlier = history.failovers(topology, begun)
+        series.append((f"{topology}: failover", [seconds for outcome in outcomes for seconds in outcome.failovers_s], earlier))
+        series.append((f"{topology}: without redundancy",
+                      [outcome.redundancy_s for outcome in outcomes if outcome.redundancy_s is not None], []))
+    return series
