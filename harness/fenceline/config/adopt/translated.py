@@ -14,7 +14,7 @@ from fenceline.config.convert.combine import import_sources
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.config.convert.vrrp import OWNER, priority_of
-from fenceline.config.lint.keepalived import proxy_weight
+from fenceline.config.lint.keepalived.vrrp_instances import proxy_weight
 from fenceline.model.units import format_duration
 
 

@@ -14,7 +14,7 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.convert.keepalivedtext import misspelt_ids
 from fenceline.config.lint.addresses import floating_anywhere, own_addresses
-from fenceline.config.lint.keepalived import Instance, defined, instances, script_of
+from fenceline.config.lint.keepalived.vrrp_instances import Instance, defined, instances, script_of
 
 ADDRESS = re.compile(r"(?<![\d.])\d+\.\d+\.\d+\.\d+(?![\d.])")
 #: Daemons that stand behind a floating address, as their processes are called.

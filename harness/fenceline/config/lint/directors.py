@@ -13,7 +13,7 @@ from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network
-from fenceline.config.lint.keepalived import Instance, instances, script_of
+from fenceline.config.lint.keepalived.vrrp_instances import Instance, instances, script_of
 
 
 def _addresses(one: Instance) -> list[tuple[str, str]]:

@@ -10,7 +10,7 @@ from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.lint.haproxy import sections
+from fenceline.config.lint.haproxy.proxies import sections
 
 #: What each of them knows, of any version.
 _WORDS = {name: frozenset(words.split()) for name, words in {

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.keepalived import instances, script_of
+from fenceline.config.lint.keepalived.vrrp_instances import instances, script_of
 
 _ACTIVE = re.compile(r"(?<![a-z])(?:master|primary|active)(?![a-z])", re.IGNORECASE)
 _PASSIVE = re.compile(r"(?<![a-z])(?:backup|standby|slave|secondary|replica|passive)(?![a-z])", re.IGNORECASE)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.keepalived import instances
+from fenceline.config.lint.keepalived.vrrp_instances import instances
 
 
 @rule("nopreempt-of-the-lower", "keepalived.conf(5): nopreempt is for the one of the higher priority", SHOWN_BY_REJOIN)

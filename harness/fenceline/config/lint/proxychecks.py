@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.haproxy import NO_HTTP, Section, sections
+from fenceline.config.lint.haproxy.proxies import NO_HTTP, Section, sections
 
 #: Patroni's pages that only the one which takes writes answers with 200; the root is the first of them.
 _WRITER = re.compile(r"^/(?:primary|master|leader|read-write)?(?:\?|$)")

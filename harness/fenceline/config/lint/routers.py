@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, network, own_addresses
-from fenceline.config.lint.keepalived import instances
+from fenceline.config.lint.keepalived.vrrp_instances import instances
 
 #: What only a router has.
 _ROUTES = re.compile(r"^\s*(?:Sync\s*\{|.*\b(?:MASQUERADE|SNAT|masquerade|snat to)\b)", re.MULTILINE)
