@@ -41,7 +41,7 @@ from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import chaos_samples
 from fenceline.judge.verdict import load_run
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.documents import parse_yaml
 
 _DRIVER, _PROFILE = "virtual", "everything"

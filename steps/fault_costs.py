@@ -14,8 +14,8 @@ from typing import Any
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims, exemption_reason
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.load import TOPOLOGY_DIR, load_topology
 from fenceline.model.topology import Topology
 
@@ -35,7 +35,7 @@ def excuses(cast: RoleMap, fault: Any) -> str:
     topology, cost = cast.topology, fault.costs(cast.topology)
     found = [_demand(cast, cost) or "owed"]
     for role in ("active", "standby"):
-        lost = damage.machine_lost(topology, cast.nodes[role])
+        lost = common_impacts.machine_lost(topology, cast.nodes[role])
         why = _demand(cast, cost | lost)
         if why and found[0] == "owed" and not _demand(cast, lost):
             found.append(f"without {role} {why}")
@@ -89,7 +89,7 @@ _HEAD = """\
 
 Made by `python -m fenceline.steps.fault_costs page`; a test says when it is out of date.
 
-Every fault says what it takes away while it is in force, as a value over the topology (`harness/fenceline/model/cost.py`):
+Every fault says what it takes away while it is in force, as a value over the topology (`harness/fenceline/model/impact.py`):
 nodes that are out, that are unfit to serve, that can't be fenced; links over which members don't hear each other; the
 quorum device; services whose disk or address is gone; and for how much longer things may take. That value is in the
 log, and the judge goes by it alone: from all that is in force together it finds the part of the cluster that should

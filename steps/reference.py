@@ -53,7 +53,7 @@ def _general() -> list[tuple[str, str]]:
         ("NETWORK", "all networks of a role, `heartbeat network`, `service network`, `storage network`, "
                     "`management network`; or one by its name: `network \"ring-a\"`"),
         ("SERVICE, LUN, RESOURCE, TOPOLOGY, PINGED", "a name in the topology; a topology that is shipped, or a path"),
-        ("DAEMON", "; ".join(f"{kind}: {_code(model.own_daemons)}" for kind, model in STACKS.items())),
+        ("DAEMON", "; ".join(f"{kind}: {_code(model.known_daemons)}" for kind, model in STACKS.items())),
         ("PROMISE", _code(one.name for one in all_invariants())),
         ("MOMENT, LATER_MOMENT", _code(MOMENTS)),
         ("SENTENCE", "any `When`"),

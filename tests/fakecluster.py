@@ -22,7 +22,7 @@ from fenceline.faults.base import fault
 from fenceline.faults.parameters import Node, Seconds
 from fenceline.lab import supervisor
 from fenceline.machines.protocol import Power
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 ROOT = Path(__file__).resolve().parents[1]

@@ -13,7 +13,7 @@ import pytest
 
 from fenceline.machines.kinds import DRIVERS
 from fenceline.model.daemon import DAEMON_KINDS
-from fenceline.model.stack import STACKS, StackModel, kinds_with
+from fenceline.model.stack import STACKS, StackModel, stacks_with
 from fenceline.model.storage import STORAGE, storage_kinds
 from tests.installed import write_metadata
 
@@ -46,16 +46,16 @@ def test_a_stack_says_all_that_is_asked_of_it(kind):
     from tests.judge.logs import topology as sample
     model = STACKS[kind](kind=kind)
     assert issubclass(STACKS[kind], StackModel) and model.kind == kind
-    assert model.patience_s > 0 and model.notice_s >= model.detection_s > 0
-    assert model.packets and model.own_units and model.first_process and model.log_file.startswith("/var/log/")
-    assert set(model.own_units) <= set(model.units(sample()))
+    assert model.member_timeout_s > 0 and model.notice_s >= model.detection_s > 0
+    assert model.packets and model.base_units and model.first_process and model.log_file.startswith("/var/log/")
+    assert set(model.base_units) <= set(model.units(sample()))
     assert model.daemons(sample()) and model.quorum
 
 
 def test_what_only_some_can_is_said_with_who_can(monkeypatch):
-    assert kinds_with("manages_resources") == "pacemaker"
+    assert stacks_with("manages_resources") == "pacemaker"
     monkeypatch.setattr(STACKS, "_there", {})
-    assert kinds_with("manages_resources") == "no stack"
+    assert stacks_with("manages_resources") == "no stack"
 
 
 PLUG_IN = '''
@@ -88,7 +88,7 @@ import json, sys, yaml
 from fenceline.faults import make_fault
 from fenceline.faults.compatibility import misfit
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
-from fenceline.model.damage import patience_s
+from fenceline.model.common_impacts import patience_s
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.offers import offers
 raw = yaml.safe_load(find_topology("web-iscsi").read_text()) | {"stack": {"kind": "coffee", "cup": "3s"}}
@@ -221,14 +221,14 @@ def test_whoever_is_allowed_to_name_storage_still_needs_it():
 def test_kinds_of_storage_are_told_apart_by_their_words():
     kinds = storage_kinds()
     assert [kind.name for kind in kinds] == ["iscsi", "nfs", "drbd"]
-    assert len({kind.disk_word for kind in kinds}) == len(kinds) == len({kind.order for kind in kinds})
+    assert len({kind.disk_field for kind in kinds}) == len(kinds) == len({kind.order for kind in kinds})
     assert [kind.name for kind in kinds if kind.is_scsi] == ["iscsi"]
 
 
 TAPES = '''
 from pydantic import Field
-from fenceline.model.cost import Cost
-from fenceline.model.damage import services_of, storage_out
+from fenceline.model.impact import Cost
+from fenceline.model.common_impacts import services_of, storage_out
 from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, host_problems
 from fenceline.model.strict import Name, Strict
 

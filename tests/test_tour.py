@@ -9,7 +9,7 @@ from fenceline.core.places import shipped
 from fenceline.core.registry import modules
 from fenceline.faults import FAULTS
 from fenceline.model.stack import STACKS
-from fenceline.model.storage import kinds_in, storage_kinds
+from fenceline.model.storage import storage_kinds_in, storage_kinds
 from fenceline.scenario.features import known_contexts
 from fenceline.scenario.needs import faults_of, topology_of
 
@@ -20,6 +20,6 @@ def test_the_tour_has_one_of_each():
             for scenario in get_feature(str(path.parent), path.name).scenarios.values() if "tour" in scenario.tags]
     topologies = [topology_of(steps) for steps in tour]
     assert {topology.stack.kind for topology in topologies} == set(STACKS)
-    assert {kind for topology in topologies for kind in kinds_in(topology)} == set(storage_kinds())
+    assert {kind for topology in topologies for kind in storage_kinds_in(topology)} == set(storage_kinds())
     assert {family(name) for steps in tour for name in faults_of(steps, known_contexts())} == {
         family(name) for name, fault in FAULTS.items() if fault.__module__.startswith("fenceline.")}

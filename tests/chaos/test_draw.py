@@ -20,7 +20,7 @@ from fenceline.chaos.survive import Survival, Taken
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.judge.exemptions.survivability import exemption_reason
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import known_topologies, load_topology
 from fenceline.scenario.anchors import moment
 

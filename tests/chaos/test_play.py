@@ -22,7 +22,7 @@ from fenceline.judge.evidence import _judge_chaos, _judge_faults
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import build_history
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool

@@ -12,7 +12,7 @@ from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.base import base_seed
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import make_key
-from fenceline.model.damage import services_on
+from fenceline.model.common_impacts import services_on
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.report.lanes import watched
 from tests.model.sample import raw

@@ -9,7 +9,7 @@ from fenceline.daemons import nfs_server
 from fenceline.faults import make_fault
 from fenceline.guest.seed import Seed
 from fenceline.judge.exemptions.survivability import exemption_reason
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.observe.targets import all_targets
 from fenceline.stacks.offers import offers

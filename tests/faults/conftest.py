@@ -19,7 +19,7 @@ class _Faults:
     """Nobody else's; and to be referred to weakly."""
 
     @staticmethod
-    def keeps(fault, claim):
+    def stored_data(fault, claim):
         return False
 
 

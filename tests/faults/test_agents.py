@@ -11,7 +11,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import agents, make_fault
 from fenceline.machines.protocol import Power
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from tests.clocks import PATIENCE, eventually
 from tests.faults.test_faults import NODE, inject, ticking

@@ -13,7 +13,7 @@ from fenceline.faults.base import OnCluster, OnNode, ending_fields, fault
 from fenceline.faults.parameters import Text
 from fenceline.faults.step_text import StepText
 from fenceline.journal.journal import open_entries
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_changed
 
 

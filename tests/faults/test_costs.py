@@ -15,7 +15,7 @@ from fenceline.judge import build_history, check
 from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.judge.timeline.fault_records import serves_clients
 from fenceline.judge.oldlogs import _SAY, old_cost
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.steps.fault_costs import RoleMap, lines, fault_from_sample, page, samples, shipped, topologies
@@ -106,7 +106,7 @@ def test_a_slow_device_adds_its_seconds_and_no_more(seconds, verdict):
 def test_a_cost_survives_the_log():
     for cast, fault, title in cases():
         cost = fault.costs(cast.topology)
-        assert Impact.of(cost.as_dict()) == cost, title
+        assert Impact.from_dict(cost.as_dict()) == cost, title
 
 
 def test_costs_are_lenient_to_names_that_there_are_not():

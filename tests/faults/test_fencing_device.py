@@ -11,7 +11,7 @@ from fenceline.faults import fencing, make_fault
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import ask_bmc
 from fenceline.machines.protocol import Power
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from tests.fencing.conftest import bench, shared_bench  # noqa: F401 - fixtures
 
 FAULTS = [

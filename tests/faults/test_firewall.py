@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from tests.clocks import PATIENCE
 from tests.fabrics import skip_unless
 from tests.faults.test_faults import NODE, ticking

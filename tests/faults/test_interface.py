@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from tests.faults.test_faults import NODE, inject, ticking
 

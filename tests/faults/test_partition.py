@@ -12,7 +12,7 @@ from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
 from fenceline.faults.flap import Phases
 from fenceline.machines.frames import Watch
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 
 BOTH = ("heartbeat-a", "heartbeat-b")

@@ -16,7 +16,7 @@ from fenceline.faults.base import OnNode, fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import Choice, Daemon, Network, Seconds
 from fenceline.faults.step_text import StepText, serving_node
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.steps.fault_reference import families
 from fenceline.steps.faults import own, steps

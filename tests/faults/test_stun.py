@@ -11,7 +11,7 @@ from fenceline.faults import duration_of, make_fault
 from fenceline.faults.background import worker_of
 from fenceline.faults.node import no_ticks
 from fenceline.machines.protocol import Power
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.observe.log import EventLog
 from tests.clocks import FakeClock
 from tests.faults.test_faults import NODE, inject, ticking

@@ -7,7 +7,7 @@ from typing import Any
 
 from fenceline.judge import build_history, check
 from fenceline.model.addressing import mac
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
@@ -128,7 +128,7 @@ class Log:
         """What the node announces on its own cable."""
         return self.add(t, "wire", node, "arp.sent", 0.001, ip=VIP, mac=mac(self.topology, node, "service"))
 
-    def watched(self, t: float) -> Log:
+    def agent_settings(self, t: float) -> Log:
         """From here on the cables are watched for announcements."""
         return self.add(t, "wire", None, "wire.watch", addresses=[VIP])
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge import logs
 from tests.judge.logs import VIP, A, B, Log, green
@@ -16,7 +16,7 @@ SLOW = Impact(slower_s=3)
 
 def base() -> Log:
     """The address goes from rs-01 to rs-02 at 10 s, cleanly; both guests have the CPU."""
-    log = Log().watched(0.05).baseline().ready(2)
+    log = Log().agent_settings(0.05).baseline().ready(2)
     return log.ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
 
 
@@ -64,17 +64,17 @@ def test_where_no_cable_was_watched_nothing_is_proven_but_what_was_heard_counts(
         return Log().baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
     assert log().end(40).finding(CHECK).verdict is UNKNOWN
     assert log().arp(10.2, B, "gratuitous").end(40).finding(CHECK).verdict is PASS
-    assert log().watched(10.5).end(40).finding(CHECK).verdict is UNKNOWN
+    assert log().agent_settings(10.5).end(40).finding(CHECK).verdict is UNKNOWN
 
 
 def test_a_log_that_ends_before_it_was_due_leaves_it_open():
-    log = Log().watched(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
+    log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
     assert log.finding(CHECK).verdict is UNKNOWN
 
 
 def test_a_guest_that_was_not_run_has_the_time_that_it_lost_and_no_more():
     def log():
-        return (Log().watched(0.05).baseline().ready(2).ticks(0.1, 10, A, B).ticks(12, 40, A, B)
+        return (Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).ticks(12, 40, A, B)
                 .vip(9.5, A, False).vip(10, B))
     assert log().sent(13, B).end(40).finding(CHECK).verdict is PASS
     assert log().sent(15, B).end(40).finding(CHECK).verdict is FAIL
@@ -82,11 +82,11 @@ def test_a_guest_that_was_not_run_has_the_time_that_it_lost_and_no_more():
 
 
 def test_what_is_no_takeover_is_not_judged():
-    log = Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
+    log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
     assert log.end(40).finding(CHECK).reason == "no address was taken over"
-    back = Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
+    back = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
     assert back.end(40).finding(CHECK).verdict is PASS
-    forming = Log().watched(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
+    forming = Log().agent_settings(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
     assert forming.end(40).finding(CHECK).verdict is PASS
 
 
@@ -97,7 +97,7 @@ def test_each_takeover_counts():
 
 
 def test_emulated_machines_have_longer():
-    log = Log().watched(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).sent(14, B)
+    log = Log().agent_settings(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).sent(14, B)
     log.add(2, "scenario", None, "ready", service="web", slowdown=3.0)
     assert log.end(40).finding(CHECK).verdict is PASS
 

@@ -8,7 +8,7 @@ from fenceline.judge.cluster_fs import cluster_fs_losses
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.timeline.outages import outages
 from fenceline.judge.verdict import judge
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, farm, green
 

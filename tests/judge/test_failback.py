@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import open_matters
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, ns, topology

@@ -7,8 +7,8 @@ import pytest
 from fenceline.judge import build_history
 from fenceline.judge.causes import Causes, answer_s
 from fenceline.judge.exemptions.survivability import unfenceable_nodes
-from fenceline.model.cost import Impact
-from fenceline.model.damage import device_late, pills_lost
+from fenceline.model.impact import Impact
+from fenceline.model.common_impacts import fence_device_delayed, sbd_disks_lost
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -116,7 +116,7 @@ def loop() -> Log:
     ("and could not be fenced before", lambda: shot(woken(14, missed=True).fault(
         9, "network-cut", B, id=2, healed=14, cost=Impact(disarmed=frozenset({B}))), 25, A), PASS),
     ("long after, by a device that is slow", lambda: shot(base().fault(
-        8, "fence-device-slow", A, id=2, cost=device_late(topology(), A, 10)).fault(
+        8, "fence-device-slow", A, id=2, cost=fence_device_delayed(topology(), A, 10)).fault(
             10, "hang", A, healed=12, cost=LOST), 60, A), PASS),
     ("longer after than things were slower", lambda: shot(base().fault(
         8, "disk-delay", id=2, cost=Impact(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
@@ -253,7 +253,7 @@ def test_what_the_loss_of_most_pills_costs_comes_with_the_disk_that_leaves_too_f
     """Of three disks one may be lost, for which nobody resets itself. With the second nobody can be fenced either."""
     sbd = Sbd(luns=("p1", "p2", "p3"), watchdog_timeout=5)
     three = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
-    one, other = pills_lost(three, ["www", "p1"]), pills_lost(three, ["p3"])
+    one, other = sbd_disks_lost(three, ["www", "p1"]), sbd_disks_lost(three, ["p3"])
 
     def log(*costs: Impact) -> Log:
         log = Log(three).baseline().ready(1)
@@ -318,7 +318,7 @@ def test_a_node_that_was_told_to_reboot_does_so_once(again, verdict):
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("well for long enough", lambda log: log, FAIL),
     ("a moment after it was back", lambda log: log, PASS),
-    ("its device was slow", lambda log: log.fault(6, "fence-device-slow", id=2, cost=device_late(topology(), A, 5)),
+    ("its device was slow", lambda log: log.fault(6, "fence-device-slow", id=2, cost=fence_device_delayed(topology(), A, 5)),
      PASS),
     ("the other one missed it again", lambda log: log.quorum(24, B, True, B), PASS),
 ])

@@ -8,7 +8,7 @@ from fenceline.judge import build_history
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import Edge, Ended, History
 from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from tests.judge.logs import MOUNT, PORT, VIP, A, B, Log, ns
 
 KEY = ("mount", MOUNT)

@@ -9,7 +9,7 @@ from fenceline.judge import build_history, is_survivable
 from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
 from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.judge.settling import open_matters
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, C, Log, farm, topology

@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.judge import build_history
 from fenceline.judge.timeline.ownership import LostBy, interruptions
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import SAN, A, B, C, Log, farm, green, topology

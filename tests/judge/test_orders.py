@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import judge
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log
 

@@ -7,7 +7,7 @@ from fenceline.judge import build_history
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.judge.settling import open_matters
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns

@@ -17,7 +17,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 def moved(budget: float = 10.0) -> Log:
     """rs-01 loses its power at 10 s, rs-02 answers from 14 s on; the first client's outage is 4 s."""
-    log = Log(topology(budget=budget)).watched(0.05).baseline().ready(2).off(10, A, "power_off")
+    log = Log(topology(budget=budget)).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off")
     return log.good(0.1, 10, A).bad(10, 14).good(14, 60, B).routed(0.1, 10, A)
 
 
@@ -34,7 +34,7 @@ def moved(budget: float = 10.0) -> Log:
 def test_after_a_takeover(what, build, verdict):
     log = build(moved())
     if what == "nobody asked":
-        log = Log(topology()).watched(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
+        log = Log(topology()).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
         verdict = UNKNOWN
     finding = log.end(60).finding(CHECK)
     assert finding.verdict is verdict, finding.reason
@@ -47,14 +47,14 @@ def test_a_log_of_before_there_was_such_a_client_is_not_judged():
 
 def test_where_the_others_were_away_for_longer_it_has_a_moment_more_and_no_longer():
     def log():
-        return (Log(topology(budget=5)).watched(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
+        return (Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
                 .good(40, 60, B).routed(0.1, 10, A))
     assert log().routed(10, 40.5, None).routed(41, 60, B).end(60).finding(CHECK).verdict is PASS
     assert log().routed(10, 46, None).routed(46, 60, B).end(60).finding(CHECK).verdict is FAIL
 
 
 def test_where_nobody_is_served_the_others_outage_decides():
-    log = Log(topology(budget=5)).watched(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed(0.1, 10, A)
+    log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed(0.1, 10, A)
     finding = log.routed(10, 60, None).end(60).finding(CHECK)
     assert finding.verdict is PASS
     assert finding.reason == "web was away to the end, and not for them alone"  # "was back within 60.5 s", it said
@@ -62,7 +62,7 @@ def test_where_nobody_is_served_the_others_outage_decides():
 
 
 def test_a_log_that_ends_before_the_budget_leaves_it_open():
-    log = Log(topology(budget=30)).watched(0.05).baseline().ready(2).good(0.1, 60, A).routed(0.1, 50, A)
+    log = Log(topology(budget=30)).agent_settings(0.05).baseline().ready(2).good(0.1, 60, A).routed(0.1, 50, A)
     finding = log.routed(50, 59, None).end(60).finding(CHECK)
     assert finding.verdict is UNKNOWN, finding.reason
 

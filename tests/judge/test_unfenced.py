@@ -11,7 +11,7 @@ from fenceline.faults.software import ComponentStop
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import open_matters
 from fenceline.judge.unfenced import unfenced
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, ns, topology

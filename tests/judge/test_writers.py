@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import VIP, A, B, Log, green, topology
 

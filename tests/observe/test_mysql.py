@@ -15,7 +15,7 @@ import pytest
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
-from fenceline.model.daemon import RECORDS
+from fenceline.model.daemon import RECORDS_TABLE
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.dialogue import Answer
 from fenceline.observe.ledger import LedgerClient
@@ -134,7 +134,7 @@ class Database:
             parts = [b"\x03", number, text, number, b"\xfe\0\0\x02\0", *rows, b"\xfe\0\0\x02\0"]
             return b"".join(packet(place, part) for place, part in enumerate(parts, 1))
         if body[1:].startswith(b"INSERT"):
-            assert f"INSERT INTO {RECORDS} ".encode() in body
+            assert f"INSERT INTO {RECORDS_TABLE} ".encode() in body
             self.rows.append(int(body.partition(b"VALUES (")[2].partition(b",")[0]))
         return packet(sequence + 1, OK[4:])
 

@@ -14,7 +14,7 @@ from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import Matter
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict

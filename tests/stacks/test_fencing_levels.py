@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.exemptions.survivability import has_quorum, unfenceable_nodes
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import corosync_conf
@@ -59,9 +59,9 @@ def test_reservations_are_one_device_that_lets_in_who_joins():
 def test_who_does_not_reach_the_disks_takes_no_key_from_them():
     topology = load_topology("web-iscsi").model_copy(update={
         "fencing": load_topology("web-iscsi").fencing.model_copy(update={"method": "scsi"})})
-    assert damage.path_lost(topology, "san-01", frozenset({"rs-01"})).disarmed == {"rs-01"}
-    assert damage.machine_lost(topology, "san-01").unfenceable == {"rs-01", "rs-02"}
-    assert not damage.path_lost(load_topology("web-iscsi"), "san-01", frozenset({"rs-01"})).disarmed
+    assert common_impacts.path_lost(topology, "san-01", frozenset({"rs-01"})).disarmed == {"rs-01"}
+    assert common_impacts.machine_lost(topology, "san-01").unfenceable == {"rs-01", "rs-02"}
+    assert not common_impacts.path_lost(load_topology("web-iscsi"), "san-01", frozenset({"rs-01"})).disarmed
 
 
 def test_pills_behind_a_bmc():
@@ -75,17 +75,17 @@ def test_pills_behind_a_bmc():
 
 def test_who_has_a_second_level_can_be_fenced_without_the_first():
     topology = load_topology("web-iscsi-levels")
-    bmc, unit = (damage.device_out(topology, "rs-01", device) for device in ("ipmi", "pdu-b"))
+    bmc, unit = (common_impacts.fence_device_failed(topology, "rs-01", device) for device in ("ipmi", "pdu-b"))
     assert unfenceable_nodes(topology, bmc) == unfenceable_nodes(topology, unit) == frozenset()
     assert unfenceable_nodes(topology, bmc | unit) == {"rs-01"}
     assert bmc.fencing_slower == {("rs-01", topology.fencing.timeout)} and not bmc.slower_s
-    assert damage.device_out(load_topology("web-iscsi"), "rs-01", "ipmi") == Impact(unfenceable=frozenset({"rs-01"}))
+    assert common_impacts.fence_device_failed(load_topology("web-iscsi"), "rs-01", "ipmi") == Impact(unfenceable=frozenset({"rs-01"}))
 
 
 def test_without_the_management_network_only_pills_fence():
     sbd = parse_topology(raw(**fencing([["ipmi"], ["sbd"]], pdus={}, sbd={"luns": ["sbd"]}), **SBD_DISK), "x")
     for topology, lost in ((load_topology("web-iscsi-levels"), {"rs-01"}), (sbd, set())):
-        assert damage.cables_cut(topology, "rs-01", ["management"]).disarmed == lost
+        assert common_impacts.cables_cut(topology, "rs-01", ["management"]).disarmed == lost
 
 
 def test_the_quorum_device_as_it_is_told():

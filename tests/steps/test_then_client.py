@@ -33,7 +33,7 @@ def test_what_never_ends_is_no_pause_either(judged):  # noqa: F811 - the fixture
 
 def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture
     def moved():
-        log = logs.Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, logs.A, logs.B)
+        log = logs.Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, logs.A, logs.B)
         return log.vip(9.5, logs.A, False).vip(10, logs.B)
     green(promise("new owner announces itself"), judged(moved().sent(10.2, logs.B).end(40)))
     red(promise("new owner announces itself"), judged(moved().end(40)), match="new owner announces itself: .*to nobody")

@@ -186,7 +186,7 @@ class Course:
         gone = {node for node in self._members if not self._is_running(node)}
         if gone and any(node in self._quorum[other][1] for other in running if other in self._quorum for node in gone):
             return State.DETECTING, ""
-        if not self._has_coordinator and self.topology.stack.has_coordinator:
+        if not self._has_coordinator and self.topology.stack.has_leader:
             return State.ELECTING, ""
         if self._now_ns - self._changed_ns < _FORMING_NS:
             return State.FORMING, ""

@@ -13,8 +13,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
 #: So long (s), and what the topology says of its hardware, a machine that was lost may need to boot and join again.
@@ -67,7 +67,7 @@ class Survival:
         """What may come of ``cost``: itself, or that one of those who may rightly be fenced for it is."""
         if cost not in self._outcomes:
             victims = () if self.topology.fencing.method == "none" else sorted(self.victims(cost))
-            self._outcomes[cost] = (cost, *(cost | damage.machine_lost(self.topology, node) for node in victims))
+            self._outcomes[cost] = (cost, *(cost | common_impacts.machine_lost(self.topology, node) for node in victims))
         return self._outcomes[cost]
 
     def victims(self, cost: Impact) -> frozenset[str]:

@@ -30,7 +30,7 @@ from fenceline.machines.protocol import Driver, MachineSpec, Nic
 from fenceline.model.addressing import management_address
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.load import dump_topology
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 
 _FENCE_AGENT = Path(fence.__file__)
@@ -143,7 +143,7 @@ class Plan:
 
     def _spec(self, node: str) -> MachineSpec:
         topology, settings = self.topology, self.topology.nodes[node]
-        disks = tuple(path for kind in kinds_in(topology) for path in kind.make_disks(topology, node, self.folder))
+        disks = tuple(path for kind in storage_kinds_in(topology) for path in kind.make_disks(topology, node, self.folder))
         path = self.folder / f"{node}.seed"
         self._seed(node).write(path)
         nics = tuple(Nic(network, self.fabric.mac(node, network), self.fabric.bridge(network),
@@ -154,8 +154,8 @@ class Plan:
                            topology.boot_time or self.driver.boot_time, self.images[node], settings.role == "storage")
 
     def _seed(self, node: str) -> Seed:
-        topology, settings, kinds = self.topology, self.topology.nodes[node], kinds_in(self.topology)
-        watched = {name: value for kind in kinds for name, value in kind.watched(topology, node).items()}
+        topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)
+        watched = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
         seed = base_seed(topology, node, self.known.key, self.known.host_key, watched)
         for daemon in DAEMON_KINDS.values():
             daemon.seed_helper(topology, node, seed)

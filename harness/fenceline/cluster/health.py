@@ -8,7 +8,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.judge.timeline.fault_records import serves_clients
 from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems
 from fenceline.machines.protocol import Power
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.state import ClusterState
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ def problems_of(cluster: ClusterHandle) -> list[str]:
             found = found or state_problems(cluster, cluster.state(node))
     except FencelineError as error:
         return [error.message]
-    found += [problem for kind in kinds_in(cluster.topology) for problem in kind.unwell(cluster)]
+    found += [problem for kind in storage_kinds_in(cluster.topology) for problem in kind.health_problems(cluster)]
     # one without an address, or with nothing behind it, is asked by nobody
     found += [f"{name} does not answer on {'every node' if service.active == 'all' else 'its VIP'}"
               for name, service in cluster.topology.services.items()

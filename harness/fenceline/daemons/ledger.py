@@ -30,7 +30,7 @@ class Ledger(DaemonKind):
 
     name = "ledger"
     agent = AGENT
-    takes_records = True
+    supports_appends = True
     runs_bare = True
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:

@@ -4,7 +4,7 @@ one table for the clients that commit numbered rows."""
 from __future__ import annotations
 
 from fenceline.guest.seed import Seed
-from fenceline.model.daemon import DAEMON_KINDS, DATABASE_USER, RECORDS, DaemonKind
+from fenceline.model.daemon import DAEMON_KINDS, DATABASE_USER, RECORDS_TABLE, DaemonKind
 from fenceline.model.topology import Service, Topology
 
 CONF = "/etc/mysql/my.cnf"  # what the OCF agent, the init script and the unit all read
@@ -14,7 +14,7 @@ _SOCKET, _PID, _LOG = "/run/mysqld/mysqld.sock", "/run/mysqld/mysqld.pid", "/var
 #: Read at every start before any client is let in, one statement a line. No password: the fabric is closed.
 _INIT_SQL = f"""\
 CREATE DATABASE IF NOT EXISTS fenceline;
-CREATE TABLE IF NOT EXISTS {RECORDS} (sequence BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY, \
+CREATE TABLE IF NOT EXISTS {RECORDS_TABLE} (sequence BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY, \
 id BIGINT UNSIGNED NOT NULL, node VARCHAR(64) NOT NULL) ENGINE=InnoDB;
 CREATE USER IF NOT EXISTS {DATABASE_USER}@'%';
 GRANT SELECT, INSERT ON fenceline.* TO {DATABASE_USER}@'%';
@@ -33,16 +33,16 @@ class MariaDB(DaemonKind):
     agent = _AGENTS[0]
     port = 3306
     process = "mariadbd"
-    speaks = "mysql"
-    takes_records = True
-    keeps = "its data"
+    protocol = "mysql"
+    supports_appends = True
+    stored_data = "its data"
 
     def restarts(self, agent: str) -> bool:
         return agent == "lsb:mariadb"  # it starts mysqld_safe, which does that
 
     def problems(self, topology: Topology) -> list[str]:
         found, seen = [], []
-        for path, name, index in self.parts(topology):
+        for path, name, index in self.resources(topology):
             service = topology.services[name]
             part = service.group[index]
             seen.append(name)
@@ -53,7 +53,7 @@ class MariaDB(DaemonKind):
             kind, disk = (topology.disk_of(service.filesystem) if service.filesystem else None) or (None, None)
             if kind is not None and kind.is_block and disk.size < _SIZE:
                 place = service.group.index(service.filesystem)
-                found.append(f"services.{name}.group.{place}.{kind.disk_word}: mariadb needs a file system of "
+                found.append(f"services.{name}.group.{place}.{kind.disk_field}: mariadb needs a file system of "
                              f"{_SIZE // 2**20}M at least, {disk.name!r} has {disk.size // 2**20}M")
             if part.agent not in _AGENTS:
                 found.append(f"{path}.agent: {part.agent} does not start mariadb; take one of {', '.join(_AGENTS)}")

@@ -10,7 +10,7 @@ from fenceline.daemons.ledger import DAEMON, FILE, PROGRAM
 from fenceline.guest.seed import Seed
 from fenceline.model.addressing import service_subnet
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
-from fenceline.model.stack import kinds_with
+from fenceline.model.stack import stacks_with
 from fenceline.model.topology import Service, Topology
 from fenceline.storage.disks import EXPORTED
 
@@ -27,8 +27,8 @@ class NfsServer(DaemonKind):
     agent = "ocf:heartbeat:nfsserver"
     port = 2049
     process = "nfsd"
-    keeps = "its state"
-    ended_by = "[ $(cat /proc/fs/nfsd/threads) -gt 0 ] && echo 0 > /proc/fs/nfsd/threads"
+    stored_data = "its state"
+    kill_command = "[ $(cat /proc/fs/nfsd/threads) -gt 0 ] && echo 0 > /proc/fs/nfsd/threads"
 
     def problems(self, topology: Topology) -> list[str]:
         found = []
@@ -67,7 +67,7 @@ DAEMON_KINDS.register(NfsServer.name, NfsServer())
 def _export_problems(topology: Topology, path: str, service: Service, index: int) -> list[str]:
     found = []
     if not topology.stack.manages_resources:
-        found.append(f"{path}: an export is for the stack {kinds_with('manages_resources')}")
+        found.append(f"{path}: an export is for the stack {stacks_with('manages_resources')}")
     if service.daemon is None or service.daemon.name != NfsServer.name:
         found.append(f"{path}: needs a daemon nfs-server in the group")
     elif index < service.group.index(service.daemon):

@@ -15,7 +15,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.machines.frames import Watch
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model.addressing import device
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

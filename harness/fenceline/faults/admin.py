@@ -12,8 +12,8 @@ from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.parameters import SERVICE, Node, Service, NameList, Text
 from fenceline.faults.step_text import StepText, StepContext
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.stacks.base import MaintainsNodes, able
 
 if TYPE_CHECKING:
@@ -116,7 +116,7 @@ class ConfigChange(OnCluster):
         return frozenset({Claim(f"the property {self.key}")})
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.property_set(topology, self.key, self.value)
+        return common_impacts.property_set(topology, self.key, self.value)
 
     def inject(self, cluster: ClusterHandle) -> None:
         able(cluster.stack, "configuration").set_property(self.key, self.value)
@@ -202,7 +202,7 @@ class _ClusterProperty(OnCluster):
         return cluster.stack.property(self.property_name) or ""
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.property_set(topology, self.property_name, self.value)
+        return common_impacts.property_set(topology, self.property_name, self.value)
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.stack.set_property(self.property_name, self.value)
@@ -316,7 +316,7 @@ class ManualFencing(OneShot, OnNode):
 
     def costs(self, topology: Topology) -> Impact:
         # one that is not off hears that it was fenced, and stops, or is reset
-        return damage.victim(topology, self.node) | Impact(said_off=frozenset({self.node}))
+        return common_impacts.may_be_fenced(topology, self.node) | Impact(said_off=frozenset({self.node}))
 
     def inject(self, cluster: ClusterHandle) -> None:
         line = f"echo $$ > {_CONFIRMED_BY}; exec stonith_admin --confirm {shlex.quote(self.node)}"

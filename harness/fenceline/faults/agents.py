@@ -14,7 +14,7 @@ from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import InGuest
 from fenceline.faults.parameters import Choice, Seconds, Service
 from fenceline.faults.step_text import StepText
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.stacks.offers import agent_file
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ from fenceline.model.event import is_event
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
-    from fenceline.model.cost import Impact
+    from fenceline.model.impact import Impact
     from fenceline.model.topology import Topology
 
 
@@ -339,7 +339,7 @@ class FaultControl:
         """
         claims, topology = self._claims(), self._cluster.topology
         return [active for active in self.active
-                if not active.fault.costs(topology).is_passing and not claims.has_released(active)]
+                if not active.fault.costs(topology).is_transient and not claims.has_released(active)]
 
     def active_by_name(self, name: str) -> list[ActiveFault]:
         """Return the active faults with the given name."""

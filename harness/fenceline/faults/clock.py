@@ -12,7 +12,7 @@ from fenceline.faults.base import fault
 from fenceline.faults.node import InGuest, wait_running
 from fenceline.faults.parameters import Number, Seconds
 from fenceline.faults.step_text import StepText, StepContext
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

@@ -12,8 +12,8 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Choice, Count, Lun, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.storage.iscsi.mapped import DMSETUP, device, find_disk, mapping
 
 if TYPE_CHECKING:
@@ -52,8 +52,8 @@ class _Disk(OnCluster):
     lun: Lun
 
     def costs(self, topology: Topology) -> Impact:
-        return (damage.storage_out(topology, damage.services_on(topology, self.lun))
-                | damage.pills_lost(topology, [self.lun]))
+        return (common_impacts.storage_lost(topology, common_impacts.services_on(topology, self.lun))
+                | common_impacts.sbd_disks_lost(topology, [self.lun]))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # its storage machine boots with a disk that is all right
@@ -193,7 +193,7 @@ class DiskDelay(_Disk):
     says: ClassVar[tuple[StepText, ...]] = (StepText("the disk behind the LUN <lun> is <delay:ms> late"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.disk_late(topology, damage.services_on(topology, self.lun), self.delay)
+        return common_impacts.disk_delayed(topology, common_impacts.services_on(topology, self.lun), self.delay)
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_is_free(cluster)

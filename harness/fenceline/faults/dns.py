@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.node import InGuest
 from fenceline.faults.step_text import StepText
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

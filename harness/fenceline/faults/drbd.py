@@ -18,8 +18,8 @@ from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
 from fenceline.judge.replicas import SPLIT_BRAIN
 from fenceline.machines.packets import Drop, Packets
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.storage.drbd import resources as drbd
 from fenceline.storage.drbd.kind import DrbdKind
 from fenceline.storage.drbd.model import Drbd
@@ -143,7 +143,7 @@ class DrbdLinkCut(BridgeRule, OnCluster):
 
 
 def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
-    return Impact(unfit_for=frozenset((service, node) for service in damage.services_on(topology, resource)))
+    return Impact(unfit_for=frozenset((service, node) for service in common_impacts.services_on(topology, resource)))
 
 
 @dataclass(frozen=True)

@@ -13,8 +13,8 @@ from fenceline.faults.parameters import Node, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import IpmiAnswer, ask_bmc
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.fencing import IPMI
 
 if TYPE_CHECKING:
@@ -92,7 +92,7 @@ class FenceDeviceDead(_DeviceFault):
     mode: ClassVar[BmcMode] = BmcMode.SILENT
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.device_out(topology, self.node, IPMI)
+        return common_impacts.fence_device_failed(topology, self.node, IPMI)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if ask_bmc(cluster, self.node, "power", "status").ok:
@@ -118,7 +118,7 @@ class FenceDeviceSlow(_DeviceFault):
         return BmcMode.SLOW(self.seconds)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.device_late(topology, self.node, self.seconds)
+        return common_impacts.fence_device_delayed(topology, self.node, self.seconds)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer = ask_bmc(cluster, self.node, "power", "status", patience=self.seconds + 2)
@@ -141,7 +141,7 @@ class FenceDevicePassword(_DeviceFault):
     mode: ClassVar[BmcMode] = BmcMode.WRONG_PASSWORD
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.device_out(topology, self.node, IPMI)
+        return common_impacts.fence_device_failed(topology, self.node, IPMI)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer = ask_bmc(cluster, self.node, "power", "status")
@@ -252,7 +252,7 @@ class FenceDeviceGentle(_Behaves):
         return BmcMode.GENTLE(self.seconds)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.fencing_slower([self.node], self.seconds)
+        return common_impacts.fencing_slower([self.node], self.seconds)
 
 
 @fault
@@ -299,7 +299,7 @@ class FenceDeviceLeavesOff(_Behaves):
     def costs(self, topology: Topology) -> Impact:
         """A fencing that reboots never counts: fence_ipmilan asks for the power to be on without end (watched: once in
         1.2 s, until Pacemaker gives it up). One that only switches off is as good as ever."""
-        return damage.device_out(topology, self.node, IPMI) if topology.fencing.action == "reboot" else Impact()
+        return common_impacts.fence_device_failed(topology, self.node, IPMI) if topology.fencing.action == "reboot" else Impact()
 
 
 @fault

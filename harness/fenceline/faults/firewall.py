@@ -14,9 +14,9 @@ from fenceline.faults.parameters import Choice, Networks, Nodes, Service
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import counted
-from fenceline.model import damage
+from fenceline.model import common_impacts
 from fenceline.model.addressing import address, device
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -106,8 +106,8 @@ class Firewall(_Rules):
         networks = [network for network in self.networks if network in plugged]
         links = frozenset((network, other, self.node) if self.way == "in" else (network, self.node, other)
                           for network in networks for other in self._others(topology, network))
-        cost = damage.links_lost(topology, links)
-        return cost | damage.outside_lost(topology, self.node, networks) if "*" in self.peers and networks else cost
+        cost = common_impacts.links_lost(topology, links)
+        return cost | common_impacts.external_access_lost(topology, self.node, networks) if "*" in self.peers and networks else cost
 
     def inject(self, cluster: ClusterHandle) -> None:
         topology, rules = cluster.topology, {}

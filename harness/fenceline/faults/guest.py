@@ -13,8 +13,8 @@ from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
 from fenceline.faults.process import ages_of, daemon_process, service_daemon, signal_service
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -43,7 +43,7 @@ class CpuOverload(TimeLimited, NodeFault):
     says: ClassVar[tuple[StepText, ...]] = (StepText("the CPU of <node> is overloaded for <seconds>"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.starved(topology, self.node)
+        return common_impacts.node_starved(topology, self.node)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim("the load", self.node)})
@@ -98,7 +98,7 @@ class DaemonKill(OneShot, OnNode):
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.daemon_out(topology, self.node, self.daemon)
+        return common_impacts.daemon_failed(topology, self.node, self.daemon)
 
     def inject(self, cluster: ClusterHandle) -> None:
         process = daemon_process(cluster, self.daemon)

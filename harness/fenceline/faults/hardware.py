@@ -11,11 +11,11 @@ from fenceline.faults.base import fault, is_event
 from fenceline.faults.node import NodeFault, PowerOff
 from fenceline.faults.parameters import Number, Percent
 from fenceline.faults.step_text import StepText
-from fenceline.model import damage
+from fenceline.model import common_impacts
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
-    from fenceline.model.cost import Impact
+    from fenceline.model.impact import Impact
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
@@ -43,7 +43,7 @@ class CpuSlow(NodeFault):
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is as fast as before"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.slow(topology, self.node, self.times)
+        return common_impacts.node_slowed(topology, self.node, self.times)
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).slow_down(self.times)

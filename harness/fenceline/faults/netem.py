@@ -18,9 +18,9 @@ from fenceline.faults.sampling_error import SIGMAS, by_chance, enough
 from fenceline.faults.traffic import NodeTraffic
 from fenceline.guest.ping import Ping, parse_ping, ping_command
 from fenceline.machines.packets import Shaping
-from fenceline.model import packetdamage
+from fenceline.model import packet_impacts
 from fenceline.model.addressing import address, device
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -141,7 +141,7 @@ class PacketDelay(_Netem):
             raise ValueError(f"jitter: {self.jitter:g} s is more than the delay, {self.delay:g} s")
 
     def costs(self, topology: Topology) -> Impact:
-        return packetdamage.packets_late(topology, self.network, self.node, self.delay + 2 * self.jitter)
+        return packet_impacts.packets_delayed(topology, self.network, self.node, self.delay + 2 * self.jitter)
 
     def _shaping(self) -> Shaping:
         return Shaping(delay=self.delay, jitter=self.jitter)
@@ -195,7 +195,7 @@ class PacketReorder(_NetemShare):
     says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are reordered"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return packetdamage.packets_late(topology, self.network, self.node, _OVERTAKEN)
+        return packet_impacts.packets_delayed(topology, self.network, self.node, _OVERTAKEN)
 
     def _shaping(self) -> Shaping:
         return Shaping(delay=_OVERTAKEN, reordered=self.percent)
@@ -218,7 +218,7 @@ class PacketCorrupt(_NetemShare):
 
     def costs(self, topology: Topology) -> Impact:
         # what is corrupt is dropped by whoever checks it
-        return packetdamage.packets_lost(topology, self.network, self.percent, self.node)
+        return packet_impacts.packets_lost(topology, self.network, self.percent, self.node)
 
     def _shaping(self) -> Shaping:
         return Shaping(corrupted=self.percent)
@@ -244,7 +244,7 @@ class PacketLossBursts(_NetemShare):
     )
 
     def costs(self, topology: Topology) -> Impact:
-        return packetdamage.packets_lost(topology, self.network, self.percent, self.node, self.burst)
+        return packet_impacts.packets_lost(topology, self.network, self.percent, self.node, self.burst)
 
     def _chances(self) -> tuple[float, float]:
         """Gilbert's model: the chance that a good line goes bad, and that a bad one becomes good, per packet."""
@@ -290,7 +290,7 @@ class PacketHold(_Netem):
     )
 
     def costs(self, topology: Topology) -> Impact:
-        return packetdamage.packets_late(topology, self.network, self.node, self.period)
+        return packet_impacts.packets_delayed(topology, self.network, self.node, self.period)
 
     def _shaping(self) -> Shaping:
         return Shaping(period=self.period)

@@ -19,9 +19,9 @@ from fenceline.faults.step_text import StepText, StepContext, all_members
 from fenceline.faults.sampling_error import by_chance, enough
 from fenceline.guest.ping import ping_command
 from fenceline.machines.packets import Drop, Packets
-from fenceline.model import damage, packetdamage
+from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -78,7 +78,7 @@ class NetworkCut(OnNode):
     )
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.cables_cut(topology, self.node, self.networks)
+        return common_impacts.cables_cut(topology, self.node, self.networks)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(cable_claim(self.node, network) for network in self.networks)
@@ -114,7 +114,7 @@ class NetworkCut(OnNode):
         # those that there are: a name that there is not was refused, and nothing cut
         plugged = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
         for network in self.networks:
-            if network in plugged and not cluster.faults.keeps(fault, cable_claim(self.node, network)):
+            if network in plugged and not cluster.faults.stored_data(fault, cable_claim(self.node, network)):
                 cluster.machine(self.node).link(network).up()
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
@@ -131,7 +131,7 @@ class NetworkCut(OnNode):
                 cluster.topology.networks_of(self.node)):
             return {"links": "as they were: there are no such ones"}
         networks = [network for network in self.networks
-                    if not cluster.faults.keeps(fault, cable_claim(self.node, network))]
+                    if not cluster.faults.stored_data(fault, cable_claim(self.node, network))]
         down = [network for network in networks if not cluster.machine(self.node).link(network).is_up()]
         if down:
             raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still out")
@@ -230,7 +230,7 @@ class PacketDrop(BridgeRule, OnCluster):
         return Packets()
 
     def costs(self, topology: Topology) -> Impact:
-        return packetdamage.packets_lost(topology, self.network, self.percent)
+        return packet_impacts.packets_lost(topology, self.network, self.percent)
 
     def inject(self, cluster: ClusterHandle) -> None:
         topology, fabric = cluster.topology, cluster.fabric

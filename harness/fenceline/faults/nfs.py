@@ -15,9 +15,9 @@ from fenceline.faults.parameters import Seconds
 from fenceline.faults.process import ages_of
 from fenceline.faults.step_text import StepText
 from fenceline.machines.packets import Drop, Packets
-from fenceline.model import damage
+from fenceline.model import common_impacts
 from fenceline.model.addressing import management_address
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.storage.nfs import server as nfs
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ def answers(cluster: ClusterHandle, address: str) -> bool:
 
 def _all_out(topology: Topology) -> Impact:
     server = topology.storage.nfs.server if topology.storage.nfs else ""
-    return damage.storage_out(topology, damage.services_of(topology, server))
+    return common_impacts.storage_lost(topology, common_impacts.services_of(topology, server))
 
 
 @dataclass(frozen=True)
@@ -92,7 +92,7 @@ class NfsRestart(TimeLimited, _ServerFault):
         own = topology.storage.nfs
         if own is None:
             return Impact()
-        return Impact(slower_s=self.seconds + own.grace, disturbed=damage.services_of(topology, own.server))
+        return Impact(slower_s=self.seconds + own.grace, disturbed=common_impacts.services_of(topology, own.server))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the daemon of the NFS server")})

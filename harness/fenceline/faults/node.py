@@ -10,8 +10,8 @@ from fenceline.faults.base import OnNode, fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, guest_claim, power_claim
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.fencing import SBD
 
 if TYPE_CHECKING:
@@ -175,7 +175,7 @@ class PowerOff(NodeFault):
     heal_says: ClassVar[tuple[StepText, ...]] = SWITCHED_ON
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.machine_lost(topology, self.node)
+        return common_impacts.machine_lost(topology, self.node)
 
     @staticmethod
     def heal_other(cluster: ClusterHandle, node: str) -> bool:
@@ -228,7 +228,7 @@ class Hang(NodeFault):
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> wakes up"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.machine_lost(topology, self.node)
+        return common_impacts.machine_lost(topology, self.node)
 
     def _watchdog(self, cluster: ClusterHandle) -> float:
         """After how long (s) its watchdog resets it; 0: it has none, or one that does not fire."""

@@ -20,7 +20,7 @@ from typing import Annotated, Any, ClassVar
 
 from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.stack import STACKS
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.strict import single_line
 from fenceline.model.topology import Topology
 from fenceline.model.units import parse_duration
@@ -262,12 +262,12 @@ def _names(value: Any) -> tuple[str, ...]:
 
 
 def _describe_daemons() -> str:
-    return "one of " + "; ".join(f"{kind}: {', '.join(model.own_daemons)}" for kind, model in STACKS.items())
+    return "one of " + "; ".join(f"{kind}: {', '.join(model.known_daemons)}" for kind, model in STACKS.items())
 
 
 def _disk_lister(disk_key: str) -> Callable[[Topology], Iterable[str]]:
     """Return a function that lists a topology's disks for the storage kind with the given key ("lun", "drbd")."""
-    return lambda topology: [disk.name for kind in kinds_in(topology) if kind.disk_word == disk_key
+    return lambda topology: [disk.name for kind in storage_kinds_in(topology) if kind.disk_field == disk_key
                              for disk in kind.disks(topology)]
 
 

@@ -16,9 +16,9 @@ from fenceline.faults.parameters import NODE, Groups, Networks, Node, Percent
 from fenceline.faults.step_text import StepText, StepContext
 from fenceline.faults.sampling_error import by_chance
 from fenceline.machines.frames import Watch
-from fenceline.model import damage, packetdamage
+from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.shape import Line
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class _LostLinks(BridgeRule, OnCluster):
             links = self.links(topology)
         except FaultError:  # not in this cluster: it is refused when it is injected
             return Impact()
-        return damage.links_lost(topology, frozenset((network, *link) for network in self.networks for link in links))
+        return common_impacts.links_lost(topology, frozenset((network, *link) for network in self.networks for link in links))
 
     def misfit(self, topology: Topology) -> str | None:
         """Why the cluster can't have this shape; None if it can."""
@@ -276,10 +276,10 @@ class LinkLoss(OneWay):
 
     def costs(self, topology: Topology) -> Impact:
         # what loses half is as good as cut; what loses less may cost a token now and then
-        if self.percent >= packetdamage.CUT_PERCENT:
+        if self.percent >= packet_impacts.CUT_PERCENT:
             return super().costs(topology)
         links = frozenset((network, self.sender, self.receiver) for network in self.networks)
-        return Impact() if self.percent <= packetdamage.BORNE_PERCENT else packetdamage.unsteady(
+        return Impact() if self.percent <= packet_impacts.TOLERATED_PERCENT else packet_impacts.links_unreliable(
             topology, links, self.percent)
 
 

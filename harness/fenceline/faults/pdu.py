@@ -13,9 +13,9 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Unit
 from fenceline.faults.step_text import StepText
 from fenceline.fencing import pdu, snmp
-from fenceline.model import damage
+from fenceline.model import common_impacts
 from fenceline.model.addressing import harness_address, pdu_address
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -47,7 +47,7 @@ class PduDead(OnCluster):
 
     def costs(self, topology: Topology) -> Impact:
         plugged = topology.fencing.pdus[self.unit].outlets.values() if self.unit in topology.fencing.pdus else ()
-        return reduce(or_, (damage.device_out(topology, node, self.unit) for node in sorted(set(plugged))), Impact())
+        return reduce(or_, (common_impacts.fence_device_failed(topology, node, self.unit) for node in sorted(set(plugged))), Impact())
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.pdus.kill(self.unit, True)

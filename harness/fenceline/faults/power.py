@@ -18,8 +18,8 @@ from fenceline.faults.node import SWITCHED_ON, PowerOff, no_ticks, switch_on, wa
 from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
 from fenceline.machines.protocol import Power
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 
 if TYPE_CHECKING:
@@ -121,7 +121,7 @@ class PowerOffSeveral:
         return self.nodes
 
     def costs(self, topology: Topology) -> Impact:
-        return reduce(or_, (damage.machine_lost(topology, node) for node in self.nodes))
+        return reduce(or_, (common_impacts.machine_lost(topology, node) for node in self.nodes))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(power_claim(node) for node in self.nodes)
@@ -162,7 +162,7 @@ class Shutdown(PowerOff):
     heal_says: ClassVar[tuple[StepText, ...]] = SWITCHED_ON
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.machine_left(topology, self.node)
+        return common_impacts.machine_left(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
         # the node may hang up on us before it has answered

@@ -14,8 +14,8 @@ from fenceline.faults.node import InGuest, reach, wait_back, wait_running, was_o
 from fenceline.faults.parameters import Daemon, Service
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -136,7 +136,7 @@ class DaemonStop(_Stopped):
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the daemon <daemon> goes on on <node>"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.daemon_out(topology, self.node, self.daemon)
+        return common_impacts.daemon_failed(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the daemon {self.daemon}", self.node)})
@@ -173,7 +173,7 @@ class DaemonRespawnLoop(InGuest):
         return f"/run/fenceline-respawn-{self.daemon}.pid"
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.daemon_out(topology, self.node, self.daemon)
+        return common_impacts.daemon_failed(topology, self.node, self.daemon)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the daemon {self.daemon}", self.node)})
@@ -234,7 +234,7 @@ class ServiceStop(_Stopped):
 
     def costs(self, topology: Topology) -> Impact:
         # a stop of what hangs may fail, and the node be fenced for that
-        return damage.victim(topology, self.node) | Impact(disturbed=frozenset({self.service}))
+        return common_impacts.may_be_fenced(topology, self.node) | Impact(disturbed=frozenset({self.service}))
 
     def _process(self, cluster: ClusterHandle) -> str:
         daemon = service_daemon(cluster, self.service)

@@ -16,7 +16,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model.addressing import CLIENT_NAME, ping_address
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -185,7 +185,7 @@ class PingLost(BridgeRule):
 
     def borne(self, topology: Topology) -> float:
         """For how long (s) it costs nothing."""
-        return topology.stack.unpinged_s
+        return topology.stack.ping_loss_timeout_s
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.fabric.drop(self._table, [Drop(Packets("ping", to=self._address(cluster)))])

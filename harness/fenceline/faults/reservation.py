@@ -13,7 +13,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.disk import lun_number
 from fenceline.faults.parameters import Lun
 from fenceline.faults.step_text import StepText
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.storage.iscsi.target import disk_path
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.node import InGuest, reach, wait_running, wait_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -69,7 +69,7 @@ class MemoryPressure(TimeLimited, _Load):
 
     def costs(self, topology: Topology) -> Impact:
         # with what the machine itself needs the rest does not go in
-        return damage.victim(topology, self.node) if self.percent > _FITS else Impact()
+        return common_impacts.may_be_fenced(topology, self.node) if self.percent > _FITS else Impact()
 
     def inject(self, cluster: ClusterHandle) -> None:
         total = int(self._run(cluster, "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
@@ -111,7 +111,7 @@ class IoLoad(TimeLimited, _Load):
     says: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <node> is kept busy for <seconds>"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.victim(topology, self.node)
+        return common_impacts.may_be_fenced(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._start(cluster, f"--hdd {self.workers} --hdd-bytes 64m --hdd-opts fsync --temp-path /var/tmp "
@@ -139,7 +139,7 @@ class DiskFull(InGuest):
 
     def costs(self, topology: Topology) -> Impact:
         if self.disk == "logs":
-            return damage.victim(topology, self.node)  # nothing of a service is there; a stop may trip over it
+            return common_impacts.may_be_fenced(topology, self.node)  # nothing of a service is there; a stop may trip over it
         return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.filesystem))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -206,7 +206,7 @@ class ProcessExhaustion(TimeLimited, InGuest):
     holds: ClassVar[str] = "the table of processes"
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.exhausted(topology, self.node)
+        return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
         # what ends it is started before it begins: afterwards nothing can be. 20 is the least the kernel takes
@@ -245,7 +245,7 @@ class FileExhaustion(InGuest):
     holds: ClassVar[str] = "the table of open files"
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.exhausted(topology, self.node)
+        return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._run(cluster, "f=/proc/sys/fs/file-max; [ -e /run/fenceline-files ] || cat $f > /run/fenceline-files; "

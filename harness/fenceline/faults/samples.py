@@ -25,7 +25,7 @@ from fenceline.faults.parameters import (
     types_of,
 )
 from fenceline.model.daemon import DAEMON_KINDS
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks.offers import lacking
 
@@ -71,7 +71,7 @@ class RoleMap:
             if names:
                 names_by_role[f"{role}-net"] = names[0]
                 names_by_role[f"{role}-nets"] = ",".join(names)
-        names_by_role |= {kind.disk_word: kind.disks(topology)[0].name for kind in kinds_in(topology)}
+        names_by_role |= {kind.disk_field: kind.disks(topology)[0].name for kind in storage_kinds_in(topology)}
         sbd = topology.fencing.sbd
         if sbd and sbd.luns:
             names_by_role["pills"] = sbd.luns[0]

@@ -18,8 +18,8 @@ from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.node import reach, start_component, switch_on, was_off
 from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.step_text import StepText, all_members, single_node
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.stacks.offers import components
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ class _Software:
         raise NotImplementedError
 
     def costs(self, topology: Topology) -> Impact:
-        return reduce(or_, (damage.machine_left(topology, node) for node in self.targets))
+        return reduce(or_, (common_impacts.machine_left(topology, node) for node in self.targets))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(guest_claim("the cluster software", node) for node in self.targets or topology.cluster_nodes)
@@ -68,7 +68,7 @@ def _software_of(topology: Topology, node: str) -> tuple[Sequence[str], str]:
     first process of the last one."""
     stack = topology.stack
     if node in topology.nodes_with("remote"):
-        return stack.remote_units, "|".join(stack.own_daemons[name] for name in sorted(stack.remote_daemons))
+        return stack.remote_units, "|".join(stack.known_daemons[name] for name in sorted(stack.remote_daemons))
     return stack.units(topology), stack.first_process
 
 
@@ -254,7 +254,7 @@ class ComponentStop(OnNode, _Software):
         # still
         if self.component == "pacemaker" and self.how == "stop":
             return Impact(unfit=frozenset({self.node}), said_off=frozenset({self.node}))
-        return Impact() if self.component == "corosync-qdevice" else damage.machine_lost(topology, self.node)
+        return Impact() if self.component == "corosync-qdevice" else common_impacts.machine_lost(topology, self.node)
 
 
 #: What heals a node whose cluster software does not run.

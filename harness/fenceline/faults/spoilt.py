@@ -14,7 +14,7 @@ from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
 from fenceline.faults.software import FAMILY  # noqa: F401 - one part of the reference page for both
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

@@ -10,7 +10,7 @@ from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.stacks.base import able
 
 if TYPE_CHECKING:

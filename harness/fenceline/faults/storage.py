@@ -10,8 +10,8 @@ from fenceline.faults.base import OnCluster, fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, OneShot
 from fenceline.faults.node import InGuest, wait_running, was_off
 from fenceline.faults.step_text import StepText
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.storage import STORAGE
 from fenceline.storage.iscsi.target import PORT, target_name
 
@@ -63,8 +63,8 @@ class TargetStop(OnCluster):
         iscsi = topology.storage.iscsi
         if iscsi is None:
             return Impact()
-        return (damage.storage_out(topology, damage.services_of(topology, iscsi.target))
-                | damage.pills_lost(topology, [lun.name for lun in iscsi.luns]))
+        return (common_impacts.storage_lost(topology, common_impacts.services_of(topology, iscsi.target))
+                | common_impacts.sbd_disks_lost(topology, [lun.name for lun in iscsi.luns]))
 
     def _switch(self, cluster: ClusterHandle, on: bool) -> None:
         name = _target(cluster)
@@ -119,7 +119,7 @@ class SessionLogout(_Session):
 
     def costs(self, topology: Topology) -> Impact:
         # as with the cable to the storage host, but for what else it exports
-        return damage.session_lost(topology, STORAGE["iscsi"], self.node)
+        return common_impacts.session_lost(topology, STORAGE["iscsi"], self.node)
 
     def _iscsiadm(self, cluster: ClusterHandle, what: str) -> str:
         return f"iscsiadm -m node -T {_target(cluster)} {what}"
@@ -191,7 +191,7 @@ class SessionReset(OneShot, _Session):
     def costs(self, topology: Topology) -> Impact:
         # what is under way is sent again when it is logged in again
         iscsi = topology.storage.iscsi
-        own = damage.services_of(topology, iscsi.target) if iscsi else frozenset()
+        own = common_impacts.services_of(topology, iscsi.target) if iscsi else frozenset()
         return Impact(disturbed=own, slower_s=_LOGGED_IN if own else 0.0)
 
     def _connections(self, cluster: ClusterHandle) -> list[str]:

@@ -15,8 +15,8 @@ from fenceline.faults.node import NodeFault, no_ticks, switch_on
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -76,7 +76,7 @@ class _Still(NodeFault):
     def costs(self, topology: Topology) -> Impact:
         """While the node stands still it is out, which its machine tells; one that is not heard of for long may be
         fenced."""
-        return damage.still(topology, self.node, self.seconds)
+        return common_impacts.node_paused(topology, self.node, self.seconds)
 
 
 @fault

@@ -14,9 +14,9 @@ from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
 from fenceline.machines.packets import Drop, Packets, Shaping
-from fenceline.model import damage, packetdamage
+from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.stacks.offers import lacking
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class RateLimit(NodeTraffic):
     says: ClassVar[tuple[StepText, ...]] = (StepText("<node> receives at most <kbit> kbit/s on the <network>"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return packetdamage.rate_limited(topology, self.network, self.node, self.kbit)
+        return packet_impacts.rate_limited(topology, self.network, self.node, self.kbit)
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_plugged(cluster)
@@ -158,7 +158,7 @@ class PacketKindDrop(PacketDrop):
     needs: ClassVar[tuple[str, ...]] = ("packets {kind}",)
 
     def costs(self, topology: Topology) -> Impact:
-        return packetdamage.kind_lost(topology, self.network, self.kind, self.percent)
+        return packet_impacts.traffic_lost(topology, self.network, self.kind, self.percent)
 
     def _match(self, topology: Topology) -> Packets:
         stack = topology.stack
@@ -259,4 +259,4 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         if self.network not in topology.networks or topology.networks[self.network].role not in big:
             return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.client
                                           and self.network in topology.networks_with("service")))
-        return damage.links_lost(topology, damage.links_of(topology, self.network))
+        return common_impacts.links_lost(topology, common_impacts.links_of(topology, self.network))

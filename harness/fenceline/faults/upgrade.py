@@ -14,8 +14,8 @@ from fenceline.faults.parameters import Text
 from fenceline.faults.power import Shutdown
 from fenceline.faults.step_text import StepText
 from fenceline.faults.software import start, wait_joined
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -97,7 +97,7 @@ class PackageUpgrade(OnNode):
     drawn: ClassVar[tuple[str, ...]] = ()
 
     def costs(self, topology: Topology) -> Impact:
-        return damage.machine_left(topology, self.node) if self.package in topology.stack.own_units else Impact()
+        return common_impacts.machine_left(topology, self.node) if self.package in topology.stack.base_units else Impact()
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim("the cluster software", self.node)})

@@ -24,7 +24,7 @@ from fenceline.faults.claims import claims_of
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, Count, Number, NameList, types_of
 from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
-from fenceline.model import damage
+from fenceline.model import common_impacts
 from fenceline.model.topology import Topology
 from fenceline.scenario.roles import roles
 
@@ -96,7 +96,7 @@ class ScheduleGenerator:
         self._key, self._version = topology_key(topology), version(DISTRIBUTION)
         self._survival = Survival(topology)
         self._step_writer = Speaker(topology, self.service)
-        self._detection_s = damage.patience_s(topology)
+        self._detection_s = common_impacts.member_timeout_s(topology)
         self._moments: tuple[Moment, ...] = failover_moments(topology, self.service)
         self._sample_faults: dict[tuple[str, str, tuple[str, ...]], Any] = {}
         self._impact_cache: dict[str, tuple[tuple, frozenset]] = {}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fenceline.chaos.states import State
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks.offers import lacking
 
@@ -41,14 +41,14 @@ def failover_moments(topology: Topology, service: str) -> tuple[Moment, ...]:
         standbys = nodes[1:]
         if settings.filesystem is not None:
             possible += [Moment(f"node {node} starts to mount", State.TAKING_OVER, active_node) for node in standbys
-                      if any(kind.is_block and kind.wire(topology) for kind in kinds_in(topology))]
+                      if any(kind.is_block and kind.wire_protocol(topology) for kind in storage_kinds_in(topology))]
             possible += [Moment(f"node {node} has mounted", State.TAKING_OVER, active_node) for node in standbys]
         if settings.vip is not None:
             possible += [Moment(f"node {node} has the VIP", State.TAKING_OVER, active_node) for node in standbys]
     if lacking(topology, ["quorum"]) is None and len(topology.cluster_nodes) > 2:
         possible += [Moment(f"node {node} loses quorum", State.NO_QUORUM) for node in topology.cluster_nodes]
     possible += [Moment(f"node {node} boots", State.FORMING, (node,)) for node in topology.cluster_nodes]
-    if any(kind.promotes for kind in kinds_in(topology)):
+    if any(kind.promotes for kind in storage_kinds_in(topology)):
         possible += [Moment(f"node {node} is promoted", State.TAKING_OVER, active_node) for node in nodes[1:2]]
         possible += [Moment(f"the replica is {blocks} blocks behind", State.RESYNCING) for blocks in (1, 50)]
     return tuple(possible)

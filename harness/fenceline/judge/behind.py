@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from fenceline.core.clock import SECOND
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 
@@ -51,7 +51,7 @@ class Replicas:
         for key in self.disks | self.told:
             node, resource = key
             said = {self.disks.get(key), self.told.get(key)}
-            services = damage.services_on(topology, resource)
+            services = common_impacts.services_on(topology, resource)
             if _BEHIND not in said:
                 self.free.pop(key, None)
             elif not services & cost.disturbed and self._has_another(key, cost):

@@ -149,7 +149,7 @@ def _concerns(topology: Topology, name: str, owners: set[str | None], cause: Cau
     (None: nobody knows): it hits what that runs on, or makes things slower. What has a replica, or runs, on several
     nodes waits for each of them; where only what hits ``owners`` ``itself`` is asked for, it does not."""
     cost, service, every = cause.cost, topology.services[name], frozenset(topology.service_nodes)
-    if cost.is_of_fencing:
+    if cost.affects_only_fencing:
         return False
     is_spread = not itself and (spans_nodes(topology, name) or coupled_services(topology, name) != {name})
     nodes = every if is_spread or None in owners else every & owners

@@ -18,7 +18,7 @@ from fenceline.judge.exemptions.survivability import partition_victims, has_quor
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, returned_ns
 from fenceline.judge.timeline.history import OFF, History
 from fenceline.judge.noticed import was_noticed
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
 

@@ -13,7 +13,7 @@ from fenceline.judge.timeline.history import OFF, ON, History
 from fenceline.judge.orders import left_undone
 from fenceline.judge.timeline.requests import requests_of, client_stalls
 from fenceline.judge.starving import not_run
-from fenceline.model.event import left_by_itself
+from fenceline.model.event import is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: A pause of the client's probes up to this length is always tolerated.
@@ -197,7 +197,7 @@ def _judge_power(history: History, tally: Tally, node: str, causes: Causes) -> N
         if interval.value != OFF or event is None:
             continue
         why = event.data.get("why")
-        if (why == "crash" or (left_by_itself(event) and (ready_ns is None or event.t_ns < ready_ns))) and (
+        if (why == "crash" or (is_self_shutdown(event) and (ready_ns is None or event.t_ns < ready_ns))) and (
                 event.t_ns <= history.end_ns and (fault_ns is None or event.t_ns < fault_ns)):
             tally.add(Verdict.BROKEN, event.t_ns, f"the machine {node} stopped by itself at "
                       f"{history.at(event.t_ns)}, before any fault", event)

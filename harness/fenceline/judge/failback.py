@@ -19,7 +19,7 @@ from fenceline.judge.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.ownership import interruptions, owner_at
 from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult
 

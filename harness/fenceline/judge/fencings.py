@@ -19,7 +19,7 @@ from fenceline.judge.moves import stood_still
 from fenceline.judge.noticed import was_noticed
 from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
-from fenceline.model.event import Event, left_by_itself
+from fenceline.model.event import Event, is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: Members that lose each other more often than this, on average, can't be told from a loop.
@@ -108,7 +108,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
                       f"asked the fencing device of {event.node} for \"{event.data['action']}\" at "
                       f"{history.at(event.t_ns)}{_why_not(causes, event.node, event.t_ns)}{doubt}", event)
     for event in history.by_kind.get("power.off", ()):
-        if (left_by_itself(event) and event.node in history.topology.service_nodes and first_ns is not None
+        if (is_self_shutdown(event) and event.node in history.topology.service_nodes and first_ns is not None
                 and first_ns <= event.t_ns <= history.end_ns and not causes.took(event.node, event.t_ns)):
             did = "rebooted" if event.data["why"] == "reboot" else "shut down"
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {did} at {history.at(event.t_ns)}, told to from inside"
@@ -131,7 +131,7 @@ def _had_returned(history: History, causes: Causes, one: Fencing, done: list[Fen
         for cause in near)
     if (not gone_ns or is_pending or one.asked_ns <= max(gone_ns + causes.answer_ns, back_ns + order_ns)
             or any(cause.record.ended_ns is None or cause.record.ended_ns > back_ns + order_ns for cause in near)
-            or any(cause.cost.is_of_fencing or cause.cost.slower_s or cause.cost.fencing_slower for cause in near)
+            or any(cause.cost.affects_only_fencing or cause.cost.slower_s or cause.cost.fencing_slower for cause in near)
             or any(other is not one and other.node == one.node and gone_ns <= other.at_ns < one.at_ns for other in done)
             or was_noticed(history, one.node, back_ns + order_ns, one.asked_ns)):
         return ""
@@ -211,7 +211,7 @@ def _ended_again(history: History, causes: Causes) -> Iterator[tuple[Event, Even
     last: dict[str | None, Event] = {}
     for event in history.events_of("power.off"):
         before, last[event.node] = last.get(event.node), event
-        if (before is not None and left_by_itself(event) and event.node in history.topology.service_nodes
+        if (before is not None and is_self_shutdown(event) and event.node in history.topology.service_nodes
                 and event.t_ns <= history.end_ns and causes.took(event.node, event.t_ns)
                 and not any(before.t_ns < cause.begin_ns <= event.t_ns for cause in causes.faults)):
             yield event, before

@@ -73,7 +73,7 @@ def is_free(history: History, name: str) -> bool:
 def stands_alone(topology: Topology, name: str) -> bool:
     """Whether no other service, and no ping, has a say in where the service ``name`` runs, on one node."""
     stack, service = topology.stack, topology.services[name]
-    return (service.active == "one" and not (stack.makes_room or stack.unpinged_s)
+    return (service.active == "one" and not (stack.displaces_services or stack.ping_loss_timeout_s)
             and coupled_services(topology, name) == {name}
             and not (service.apart_from or any(name in other.apart_from for other in topology.services.values())))
 

@@ -51,7 +51,7 @@ def got_back(history: History, now: Interval, node: str, ns: int) -> bool:
 def has_not_heard(history: History, claim: Event, rival: Event) -> bool:
     """Whether the node of ``claim`` is on its way to hear that it has lost the address to the node of ``rival``: that
     one took it just now, or it woke up just now."""
-    within_ns = history.topology.stack.handover * SECOND
+    within_ns = history.topology.stack.handover_s * SECOND
     return claim.t_ns - rival.t_ns <= within_ns or (within_ns > 0 and any(
         event.node == claim.node and 0 <= claim.t_ns - event.t_ns <= within_ns
         for event in history.by_kind.get("power.resumed", ())))
@@ -88,4 +88,4 @@ def _is_fresh(history: History, since: Edge, within_ns: float) -> bool:
 
 
 def _within_ns(history: History, interval: Interval) -> float:
-    return history.topology.stack.handover * SECOND if interval.key[0] == "address" else 0.0
+    return history.topology.stack.handover_s * SECOND if interval.key[0] == "address" else 0.0

@@ -8,7 +8,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History, describe_start
 from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
-from fenceline.model.event import Event, left_by_itself
+from fenceline.model.event import Event, is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
 
@@ -43,7 +43,7 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
             when = "before any fault" if one.asked_ns > begin_ns else "while the cluster formed"
             add(one.at_ns, f"{one.node} was fenced at {history.at(one.at_ns)}, {when}", *one.events[-1:])
     for event in history.events_of("power.off"):
-        if left_by_itself(event) and healthy(event.t_ns):
+        if is_self_shutdown(event) and healthy(event.t_ns):
             did = "rebooted" if event.data["why"] == "reboot" else "shut down"
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {did} at {history.at(event.t_ns)}, told to from "
                       "inside: nobody here had asked for it", event)

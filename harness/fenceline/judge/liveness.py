@@ -25,8 +25,8 @@ from fenceline.judge.partly import judge_partly
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.requests import LONG_GAP_NS, availability_requests
 from fenceline.judge.timeline.ownership import first_owned_ns, interruptions, ownership_keys, was_interrupted
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 
@@ -306,7 +306,7 @@ def _recovery_s(history: History, outage: Outage, excused_ns: int, when: list[tu
             and (off.end is None or off.end.latest_ns > outage.start_ns)
             for host in hosts for off in history.power.get(host, ())):
         return deadline_s
-    in_vain_s = slower * max(damage.CHECK_S + topology.stack.action_timeout_s,
+    in_vain_s = slower * max(common_impacts.MONITOR_TIMEOUT_S + topology.stack.action_timeout_s,
                              topology.fencing.timeout * len(topology.fencing.in_order))
     if all(quorate_parts(topology, cost) for cost in states):
         return in_vain_s

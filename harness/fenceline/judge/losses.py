@@ -13,7 +13,7 @@ from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import OFF, History
 from fenceline.judge.timeline.impairment import impairment_timeline, impairment_spans
 from fenceline.judge.remotes import is_fenced_and_not_back
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 
 #: How the power may have gone off before, or after, whoever cut it said so (ns): stamps of two threads.

@@ -19,8 +19,8 @@ from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
 from fenceline.judge.timeline.ownership import Interruption, LostBy, interruptions, ownership_keys, interruptions_per_node
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
@@ -296,7 +296,7 @@ def _fails_checks(topology: Topology, sharing: frozenset[str], node: str, cost: 
 
 def _checked_ns(topology: Topology) -> int:
     """How long (ns) after a fault is over a check may still fail that was begun under it."""
-    return round(damage.CHECK_S * SECOND) if topology.stack.manages_resources else 0
+    return round(common_impacts.MONITOR_TIMEOUT_S * SECOND) if topology.stack.manages_resources else 0
 
 
 def _wants_back(topology: Topology, one: Interruption) -> bool:
@@ -333,7 +333,7 @@ def _sends(cause: Cause, service: str, node: str | None) -> bool:
 
 def _forgiven(history: History, causes: Causes, one: Interruption) -> Event | None:
     """What showed that the service had failed on ``one.new``, where the cluster forgets that by itself."""
-    if not history.topology.stack.forgives(history.topology, one.service):
+    if not history.topology.stack.clears_failures(history.topology, one.service):
         return None
     left = (before for before in interruptions(history, one.service) if before.old_owner == one.new_owner
             and before.how is LostBy.RELEASED and before.begin_ns < one.begin_ns and before.events

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History
-from fenceline.model.cost import Impact
-from fenceline.model.damage import patience_s
+from fenceline.model.impact import Impact
+from fenceline.model.common_impacts import member_timeout_s
 
 
 def was_noticed(history: History, node: str, cut_ns: int, ns: int) -> bool:
@@ -17,7 +17,7 @@ def was_noticed(history: History, node: str, cut_ns: int, ns: int) -> bool:
     """
     told = history.by_kind.get("quorum", ())
     members = frozenset(history.topology.cluster_nodes)
-    until_ns = ns + round(patience_s(history.topology) * SECOND)
+    until_ns = ns + round(member_timeout_s(history.topology) * SECOND)
     for member in sorted(members):
         views = [event for event in told if event.node == member and event.t_ns <= until_ns]
         if not views:

@@ -9,7 +9,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import judge_overrun
 from fenceline.judge.registry import invariant
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import CheckResult
 
 

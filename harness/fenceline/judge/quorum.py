@@ -14,8 +14,8 @@ from fenceline.judge.check_results import Tally, is_after
 from fenceline.judge.timeline.history import QUORUM, Edge, Ended, History, Interval, Key, describe_start, resource_key
 from fenceline.judge.registry import invariant
 from fenceline.judge.unled import unled
-from fenceline.model.cost import Impact
-from fenceline.model.damage import services_on
+from fenceline.model.impact import Impact
+from fenceline.model.common_impacts import services_on
 from fenceline.model.event import Event
 from fenceline.model.topology import Resource
 from fenceline.model.verdict import CheckResult, Verdict

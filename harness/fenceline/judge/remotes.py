@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History, resource_keys
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 
 #: What Pacemaker takes (s) to give up the connection to a remote node: it moves, stops and starts it, each in vain;

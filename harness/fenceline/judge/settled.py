@@ -21,7 +21,7 @@ from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.judge.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict

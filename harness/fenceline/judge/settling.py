@@ -27,7 +27,7 @@ from fenceline.judge.remotes import CONNECTION_S
 from fenceline.judge.timeline.requests import Request, availability_requests
 from fenceline.judge.routed import still_away
 from fenceline.judge.unfenced import unfenced
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology

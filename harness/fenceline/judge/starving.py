@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import longest_starvation_s
-from fenceline.model.damage import patience_s
+from fenceline.model.common_impacts import member_timeout_s
 
 #: So long (ns) after a member was silent it may be fenced, or lose its services, for it: the membership is formed, then
 #: its device is asked.
@@ -22,7 +22,7 @@ def not_run(history: History, at_ns: int) -> str:
     """What the host took just before ``at_ns``, where that is longer than members wait for one that is silent: words
     that follow what happened then. Empty where it took less, or the member was silent at another time, and the cluster
     has to answer for it."""
-    wait_s = patience_s(history.topology)
+    wait_s = member_timeout_s(history.topology)
     for node in history.topology.cluster_nodes:
         for begin_ns, end_ns in _silences(history, node, at_ns):
             took = longest_starvation_s(history.events_of("host.waited"), begin_ns, end_ns).get(node, 0.0)

@@ -25,7 +25,7 @@ from fenceline.judge.losses import (
 )
 from fenceline.judge.registry import invariant
 from fenceline.judge.remotes import CONNECTION_S
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult

@@ -11,8 +11,8 @@ import itertools
 import threading
 from typing import Any
 
-from fenceline.model.damage import machine_lost
-from fenceline.model.event import Event, left_by_itself
+from fenceline.model.common_impacts import machine_lost
+from fenceline.model.event import Event, is_self_shutdown
 from fenceline.observe.log import EventLog
 
 
@@ -28,7 +28,7 @@ class ByHand:
         log.listeners.append(self._listen)
 
     def _listen(self, event: Event) -> None:
-        if left_by_itself(event):
+        if is_self_shutdown(event):
             self._taken_out(event)
         elif event.kind == "agent.start":
             with self._lock:

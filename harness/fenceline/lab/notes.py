@@ -10,7 +10,7 @@ import threading
 from typing import Any
 
 from fenceline.core.errors import ClusterError
-from fenceline.model.damage import anything
+from fenceline.model.common_impacts import manual_changes
 from fenceline.observe.log import EventLog
 
 _NAME = re.compile(r"\S(.{0,78}\S)?")
@@ -44,7 +44,7 @@ class Notes:
             self._count += 1
             told = self._open[name] = f"note {self._count}"
             self._tell("fault.begin", told, fault=name, targets=[], params={}, outsider=True,
-                       cost=anything(self._cluster.topology).as_dict())
+                       cost=manual_changes(self._cluster.topology).as_dict())
             self._tell("fault.injected", told)
             self._tell("fault.confirmed", told, evidence={"note": "somebody said so"})
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
-from fenceline.model.stack import kinds_with
+from fenceline.model.stack import stacks_with
 
 if TYPE_CHECKING:
     from fenceline.model.service import Service
@@ -44,7 +44,7 @@ def _service(topology: Shape, path: str, service: Service) -> list[str]:
                          "address")
     if service.active == "all":
         if not topology.stack.manages_resources:
-            found.append(f"{path}.active: all is for the stack {kinds_with('manages_resources')}, not "
+            found.append(f"{path}.active: all is for the stack {stacks_with('manages_resources')}, not "
                          f"{topology.stack.kind}")
         if service.after or service.colocated_with or service.apart_from:
             found.append(f"{path}: others may be bound to a service that is active on all nodes, it is bound to none")

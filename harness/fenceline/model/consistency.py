@@ -19,9 +19,9 @@ from fenceline.model.declared_rules import declared_problems
 from fenceline.model.fencing_rules import fencing_problems
 from fenceline.model.machines import machine_problems
 from fenceline.model.placement import placement_problems
-from fenceline.model.stack import kinds_with
+from fenceline.model.stack import stacks_with
 from fenceline.model.stack_rules import stack_problems
-from fenceline.model.storage import StorageKind, kinds_in, storage_kinds
+from fenceline.model.storage import StorageKind, storage_kinds_in, storage_kinds
 
 if TYPE_CHECKING:
     from fenceline.model.service import Filesystem
@@ -120,9 +120,9 @@ def _nodes(topology: Shape) -> list[str]:
 
 
 def _storage(topology: Shape) -> list[str]:
-    found = [problem for kind in kinds_in(topology) for problem in kind.problems(topology)]
+    found = [problem for kind in storage_kinds_in(topology) for problem in kind.problems(topology)]
     served: dict[str, StorageKind] = {}
-    for kind in kinds_in(topology):
+    for kind in storage_kinds_in(topology):
         host = kind.host(topology)
         if host in served:
             found.append(f"storage.{kind.name}.{kind.host_field}: {host!r} is {served[host].host_title} already; its "
@@ -145,14 +145,14 @@ def _daemons(topology: Shape) -> list[str]:
 
 
 def _disk(topology: Shape, path: str, part: Filesystem) -> list[str]:
-    words = [kind.disk_word for kind in storage_kinds()]
+    words = [kind.disk_field for kind in storage_kinds()]
     if len(part.disks) != 1:
         return [f"{path}: say one of {', '.join(words[:-1])} and {words[-1]}"]
     (word, name), = part.disks.items()
-    kind = next(kind for kind in storage_kinds() if kind.disk_word == word)
+    kind = next(kind for kind in storage_kinds() if kind.disk_field == word)
     found = topology.disk_of(part)
     if found is None:
-        return [f"{path}.{word}: there is no {kind.disk_noun} {name!r} in {kind.listed}"]
+        return [f"{path}.{word}: there is no {kind.disk_noun} {name!r} in {kind.disks_path}"]
     return [f"{path}.{word}: the {kind.disk_noun} {name!r} has no file system"] if found[1].filesystem is None else []
 
 
@@ -187,13 +187,13 @@ def _services(topology: Shape) -> list[str]:
                         found.append(f"{path}.{disk[0]}: {disk[1]!r} is {seen_disks[disk]}'s already")
                 found += _disk(topology, path, part)
             if part.kind == "virtual-server" and not topology.stack.moves_addresses_only:
-                found.append(f"{path}: a virtual-server is for the stack {kinds_with('moves_addresses_only')}")
-            if part.kind == "virtual-server" or (part.kind == "daemon" and part.about.hands_on):
+                found.append(f"{path}: a virtual-server is for the stack {stacks_with('moves_addresses_only')}")
+            if part.kind == "virtual-server" or (part.kind == "daemon" and part.about.is_proxy):
                 found += _real_servers(topology, path, part.real_servers)
             elif part.kind == "daemon" and part.real_servers:
                 found.append(f"{path}.real_servers: {part.name} answers itself")
-            elif part.kind == "daemon" and part.about.keeps and service.filesystem is None:
-                found.append(f"{path}: {part.name} keeps {part.about.keeps} on the group's file system, and there is "
+            elif part.kind == "daemon" and part.about.stored_data and service.filesystem is None:
+                found.append(f"{path}: {part.name} keeps {part.about.stored_data} on the group's file system, and there is "
                              "none")
             elif part.kind == "daemon" and part.document_root is None and service.filesystem is None:
                 found.append(f"{path}.document_root: needed, as the group has no file system")

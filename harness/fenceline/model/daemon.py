@@ -1,8 +1,8 @@
-"""What every kind of daemon says of itself that Fenceline sets up by code of its own. Most daemons need none, and are
-declared in YAML: ``declared.py``.
+"""The plug-in interface for applications that need Python code to set up.
 
-A kind is one ``DaemonKind`` in a module that is found through the entry points ``fenceline.daemons``; a part ``{kind:
-daemon, name: ...}`` of a service is of it. What the rest of the house must know of a kind it asks of that.
+Most applications need no code and are declared in YAML (see ``declared_daemons.py``). Each of the others is a
+``DaemonKind``, found through the entry points ``fenceline.daemons``. A service uses it with the resource ``{kind:
+daemon, name: ...}``. Other packages learn about the application only through this interface.
 """
 
 from __future__ import annotations
@@ -11,68 +11,68 @@ from collections.abc import Iterator
 from typing import Any, ClassVar
 
 from fenceline.core.registry import Registry
-from fenceline.model.layout import Layout
+from fenceline.model.topology_view import TopologyView
 
-#: Whom a database lets in without a password, as the fabric is closed; and its table of numbered records.
-DATABASE_USER, RECORDS = "fenceline", "fenceline.ledger"
+#: The database user, which needs no password because the fabric is closed, and the table of the append workload.
+DATABASE_USER, RECORDS_TABLE = "fenceline", "fenceline.ledger"
 
 
 class DaemonKind:
-    """One kind of daemon. Of the methods it has those that it needs."""
+    """One kind of application. A subclass overrides only the methods that it needs."""
 
-    #: The word in a topology, and in the registry.
+    #: The name in a topology and in the registry.
     name: ClassVar[str]
-    #: It is meant where a part says no name.
+    #: Whether this kind applies to a resource that gives no name.
     is_default: ClassVar[bool] = False
-    #: What starts it, and the port that it listens on, where a part does not say.
+    #: The default resource agent and the default port.
     agent: ClassVar[str]
     port: ClassVar[int] = 80
-    #: How ``pgrep -x`` knows it; "": by its name.
+    #: The process name for ``pgrep -x``, or "" if that is ``name``.
     process: ClassVar[str] = ""
-    #: What its clients speak: a name in ``fenceline.observe.askers``.
-    speaks: ClassVar[str] = "http"
-    #: Clients can commit numbered records to it and read them back.
-    takes_records: ClassVar[bool] = False
-    #: It hands requests to real servers, and answers none itself.
-    hands_on: ClassVar[bool] = False
-    #: What it keeps on the group's file system, without which it can't be ("its data"); "": it can.
-    keeps: ClassVar[str] = ""
-    #: A virtual machine can run it with no system below it.
+    #: The protocol of its clients: the name of a prober in ``fenceline.observe.probers``.
+    protocol: ClassVar[str] = "http"
+    #: Whether it supports the append workload: clients commit numbered records and read them back.
+    supports_appends: ClassVar[bool] = False
+    #: Whether it forwards requests to real servers instead of answering them.
+    is_proxy: ClassVar[bool] = False
+    #: What it must store on the group's file system, for messages ("its data"), or "" if it needs no file system.
+    stored_data: ClassVar[str] = ""
+    #: Whether a virtual machine can run it without an operating system.
     runs_bare: ClassVar[bool] = False
-    #: The shell line that ends it where it is threads of the kernel, which no signal reaches; it fails where none run.
-    ended_by: ClassVar[str] = ""
+    #: For kernel threads, which no signal reaches: a shell command that stops them, and fails if none is running.
+    kill_command: ClassVar[str] = ""
 
     def restarts(self, agent: str) -> bool:
-        """Whether it is started again in place where ``agent`` started it, and nobody else does that."""
+        """Return whether the application is restarted in place when ``agent`` started it and nothing else restarts it.
+        """
         return False
 
-    def problems(self, topology: Layout) -> list[str]:
-        """Everything that is wrong with it in ``topology``, one line each, beginning with the path to the field."""
+    def problems(self, topology: TopologyView) -> list[str]:
+        """Return its configuration errors in ``topology``. Each is one line that starts with the path to the field."""
         return []
 
     def seed(self, seed: Any, name: str, service: Any) -> None:
-        """Gives the node of ``seed`` (``fenceline.guest.seed.Seed``) what it needs to run it for the service
-        ``name``."""
+        """Add to ``seed`` (``fenceline.guest.seed.Seed``) what its node needs to run the service ``name``."""
 
-    def seed_helper(self, topology: Layout, node: str, seed: Any) -> None:
-        """Makes ``node``, which is no member, what its services need of it: a real server, a client."""
+    def seed_helper(self, topology: TopologyView, node: str, seed: Any) -> None:
+        """Add to ``seed`` what the services need on ``node``, which is a real server or a client and not a member."""
 
     def parameters(self, name: str, service: Any) -> dict[str, str]:
-        """What its OCF agent is told for the service ``name``."""
+        """Return the parameters of its OCF agent for the service ``name``."""
         return {}
 
-    def parts(self, topology: Layout) -> Iterator[tuple[str, str, int]]:
-        """Where ``topology`` has it: the path to the part, the service, the part's place in its group."""
+    def resources(self, topology: TopologyView) -> Iterator[tuple[str, str, int]]:
+        """Yield (field path, service name, index in the group) for each resource of this kind in ``topology``."""
         for name, service in topology.services.items():
-            for index, part in enumerate(service.group):
-                if part.kind == "daemon" and part.name == self.name:
+            for index, resource in enumerate(service.group):
+                if resource.kind == "daemon" and resource.name == self.name:
                     yield f"services.{name}.group.{index}", name, index
 
 
-#: Every kind of daemon with code of its own, by its name.
+#: All applications that have their own Python code, by name.
 DAEMON_KINDS: Registry[DaemonKind] = Registry("daemon")
 
 
 def default_daemon() -> str:
-    """The name of the kind that is meant where a part says none."""
+    """Return the name of the application that applies to a resource that gives no name."""
     return next(name for name, kind in DAEMON_KINDS.items() if kind.is_default)

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from fenceline.model.addressing import MAX_HELPERS
 from fenceline.model.fencing import IPMI, SBD, SCSI
 from fenceline.model.mistakes import Mistake
-from fenceline.model.stack import kinds_with
-from fenceline.model.storage import reserved_disks, scsi_disks, twice
+from fenceline.model.stack import stacks_with
+from fenceline.model.storage import reserved_disks, scsi_storage_kind, duplicate_problems
 
 if TYPE_CHECKING:
     from fenceline.model.shape import Shape
@@ -49,7 +49,7 @@ def _levels(topology: Shape) -> Iterable[str]:
         yield "fencing.levels: needs one level at least, and each a device: [[ipmi], [pdu-a]]"
         return
     if not topology.stack.manages_resources:
-        yield f"fencing.method: levels are for the stack {kinds_with('manages_resources')}, not {topology.stack.kind}"
+        yield f"fencing.method: levels are for the stack {stacks_with('manages_resources')}, not {topology.stack.kind}"
     if len(fencing.levels) > 9:
         yield f"fencing.levels: {len(fencing.levels)} levels; Pacemaker takes nine"
     for place, level in enumerate(fencing.levels):
@@ -97,10 +97,10 @@ def _reservations(topology: Shape) -> Iterable[str]:
     if SCSI not in topology.fencing.devices:
         return
     if not topology.stack.on_corosync:
-        yield f"fencing.method: scsi is for the stack {kinds_with('on_corosync')}, not {topology.stack.kind}"
+        yield f"fencing.method: scsi is for the stack {stacks_with('on_corosync')}, not {topology.stack.kind}"
     if not reserved_disks(topology):
-        yield (f"fencing.method: scsi takes the disks from a lost node, and there is no {scsi_disks().disk_noun} with "
-               f"a file system in {scsi_disks().listed}")
+        yield (f"fencing.method: scsi takes the disks from a lost node, and there is no {scsi_storage_kind().disk_noun} with "
+               f"a file system in {scsi_storage_kind().disks_path}")
 
 
 def _sbd(topology: Shape) -> list[str]:
@@ -111,18 +111,18 @@ def _sbd(topology: Shape) -> list[str]:
         return ["fencing.sbd: the method sbd needs its luns, or {} for a watchdog alone"]
     found: list[str] = []
     if not topology.stack.on_corosync:
-        found.append(f"fencing.method: sbd is for the stack {kinds_with('on_corosync')}, not {topology.stack.kind}")
+        found.append(f"fencing.method: sbd is for the stack {stacks_with('on_corosync')}, not {topology.stack.kind}")
     if fencing.action != "reboot":
         found.append("fencing.action: a watchdog can't leave a node off: say reboot")
-    carrier = scsi_disks()
+    carrier = scsi_storage_kind()
     disks = {disk.name: disk for disk in carrier.disks(topology)}
     for name in sbd.luns:
         if name not in disks:
-            found.append(f"fencing.sbd.luns: there is no {carrier.disk_noun} {name!r} in {carrier.listed}")
+            found.append(f"fencing.sbd.luns: there is no {carrier.disk_noun} {name!r} in {carrier.disks_path}")
         elif disks[name].filesystem is not None:
             found.append(f"fencing.sbd.luns: the {carrier.disk_noun} {name!r} has a file system: give it "
                          "`filesystem: null`")
-    found += twice("fencing.sbd.luns", list(sbd.luns))
+    found += duplicate_problems("fencing.sbd.luns", list(sbd.luns))
     if len(sbd.luns) not in (0, 1, 3):
         found.append(f"fencing.sbd.luns: take one or three, or none: {len(sbd.luns)} have no majority when one is "
                      "lost")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from fenceline.model.layout import Layout
+from fenceline.model.topology_view import TopologyView
 
 AGENT = "ocf:heartbeat:VirtualDomain"
 #: What runs them, on the nodes.
@@ -19,12 +19,12 @@ def is_machine(service: Any) -> bool:
     return service.daemon is not None and service.daemon.kind == "daemon" and service.daemon.agent == AGENT
 
 
-def machine_packages(topology: Layout) -> frozenset[str]:
+def machine_packages(topology: TopologyView) -> frozenset[str]:
     """What the nodes of ``topology`` need for theirs; nothing where it has none."""
     return PACKAGES if any(is_machine(service) for service in topology.services.values()) else frozenset()
 
 
-def machine_problems(topology: Layout) -> list[str]:
+def machine_problems(topology: TopologyView) -> list[str]:
     """Everything that is wrong with them, one line each, with the path to its field."""
     found = []
     for name, service in topology.services.items():

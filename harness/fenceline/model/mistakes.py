@@ -1,6 +1,6 @@
-"""Wrong values that people have. A rule that knows one by name refuses it, unless the topology says that it is planted.
+"""Common misconfigurations, which a topology is refused for unless it lists them under ``mistakes``.
 
-What is judged stays what the topology promises: a planted mistake excuses nothing.
+A listed mistake is a seeded defect. It earns no exemption: the run is judged by the same invariants.
 """
 
 from __future__ import annotations
@@ -9,25 +9,27 @@ from collections.abc import Collection, Iterable
 
 
 class Mistake(str):
-    """A problem, as the rules say it, that may be ``planted`` under this name."""
+    """A validation message for a problem that a topology may accept by listing ``name`` under ``mistakes``."""
 
-    planted: str
+    name: str
 
-    def __new__(cls, planted: str, problem: str) -> Mistake:
-        made = super().__new__(cls, problem)
-        made.planted = planted
-        return made
+    def __new__(cls, name: str, problem: str) -> Mistake:
+        mistake = super().__new__(cls, problem)
+        mistake.name = name
+        return mistake
 
 
-def unplanted(problems: Iterable[str], planted: Collection[str]) -> list[str]:
-    """What remains of ``problems`` where some mistakes are ``planted``; those that are not there are a problem too: who
-    plants one and does not have it would test nothing."""
-    found, seen = [], set()
+def remaining_problems(problems: Iterable[str], seeded: Collection[str]) -> list[str]:
+    """Return the ``problems`` that remain after the ``seeded`` mistakes are accepted.
+
+    A listed mistake that the topology does not have is a problem too, because the scenario would test nothing.
+    """
+    remaining, seen = [], set()
     for problem in problems:
         if not isinstance(problem, Mistake):
-            found.append(problem)
-        elif problem.planted in planted:
-            seen.add(problem.planted)
+            remaining.append(problem)
+        elif problem.name in seeded:
+            seen.add(problem.name)
         else:
-            found.append(f"{problem}; to plant that mistake say mistakes: [{problem.planted}]")
-    return found + [f"mistakes: {name}: no such mistake is in this topology" for name in planted if name not in seen]
+            remaining.append(f"{problem}; to seed this defect on purpose, set mistakes: [{problem.name}]")
+    return remaining + [f"mistakes: {name}: this topology does not have that mistake" for name in seeded if name not in seen]

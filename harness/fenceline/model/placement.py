@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from itertools import combinations, product
 from typing import TYPE_CHECKING
 
-from fenceline.model.stack import kinds_with
+from fenceline.model.stack import stacks_with
 
 if TYPE_CHECKING:
     from fenceline.model.declared import AgentPart
@@ -30,11 +30,11 @@ def placement_problems(topology: Shape) -> list[str]:
                     found.append(f"{path}.{bond}: that is the service itself")
             if getattr(service, bond) and not topology.stack.manages_resources:
                 found.append(f"{path}.{bond}: services that depend on each other are for the stack "
-                             f"{kinds_with('manages_resources')}")
+                             f"{stacks_with('manages_resources')}")
         found += [f"{path}.apart_from: {other!r} must be on the same node, says colocated_with"
                   for other in service.apart_from if other in service.colocated_with]
         if service.recovery != "restart" and not topology.stack.manages_resources:
-            found.append(f"{path}.recovery: {service.recovery} is for the stack {kinds_with('manages_resources')}")
+            found.append(f"{path}.recovery: {service.recovery} is for the stack {stacks_with('manages_resources')}")
     for bond in ("after", "colocated_with"):
         names = circle({name: getattr(service, bond) for name, service in services.items()})
         if names:
@@ -65,7 +65,7 @@ def _in_the_way(topology: Shape) -> list[str]:
 
 
 def _clash(path: str, one: str, mine: Daemon | AgentPart, theirs: Daemon | AgentPart) -> list[str]:
-    if any(part.kind == "daemon" and part.about.hands_on for part in (mine, theirs)):
+    if any(part.kind == "daemon" and part.about.is_proxy for part in (mine, theirs)):
         return []  # it runs on every node, whoever has the address
     found = []
     if mine.port == theirs.port:

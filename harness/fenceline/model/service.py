@@ -9,7 +9,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
 from fenceline.model.declared import AgentPart, Every, Extra, Words
-from fenceline.model.storage import on_a_disk, storage_kinds
+from fenceline.model.storage import with_disk_fields, storage_kinds
 from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
 from fenceline.model.units import Duration
 
@@ -27,7 +27,7 @@ class _Mounted(Strict):
     kind: Literal["filesystem"]
 
 
-class Filesystem(on_a_disk(_Mounted)):
+class Filesystem(with_disk_fields(_Mounted)):
     """A file system on a disk of the topology's storage, by the word of one of its kinds, mounted where its service
     runs."""
 
@@ -41,8 +41,8 @@ class Filesystem(on_a_disk(_Mounted)):
     @property
     def disks(self) -> dict[str, str]:
         """What it says to be on: {the kind's word: the disk}; one of them, where all is well."""
-        return {kind.disk_word: name for kind in storage_kinds()
-                if (name := getattr(self, kind.disk_word)) is not None}
+        return {kind.disk_field: name for kind in storage_kinds()
+                if (name := getattr(self, kind.disk_field)) is not None}
 
 
 def _known(name: str) -> str:
@@ -93,7 +93,7 @@ class Daemon(Strict):
     @property
     def ended_by(self) -> str:
         """See ``DaemonKind``."""
-        return self.about.ended_by
+        return self.about.kill_command
 
 
 class NfsExport(Strict):
@@ -234,7 +234,7 @@ class Service(Strict):
         """What its clients speak: http, mysql, ..., a name in ``fenceline.observe.askers``."""
         if isinstance(self.daemon, AgentPart):
             return next(iter(self.daemon.ask), "tcp")
-        return self.daemon.about.speaks if self.daemon else "http"
+        return self.daemon.about.protocol if self.daemon else "http"
 
     @property
     def question(self) -> str | None:
@@ -249,7 +249,7 @@ class Service(Strict):
     @property
     def is_ledger(self) -> bool:
         """Whether clients can commit numbered records to it and read them back."""
-        return self.client is not None or (isinstance(self.daemon, Daemon) and self.daemon.about.takes_records)
+        return self.client is not None or (isinstance(self.daemon, Daemon) and self.daemon.about.supports_appends)
 
     @property
     def real_servers(self) -> tuple[str, ...]:

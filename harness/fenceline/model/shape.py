@@ -19,7 +19,7 @@ from fenceline.model.guest import Guest
 from fenceline.model.machines import machine_packages
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, default_stack
-from fenceline.model.storage import Disk, StorageKind, kinds_in, storage_kinds, storage_model
+from fenceline.model.storage import Disk, StorageKind, storage_kinds_in, storage_kinds, storage_model
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Bandwidth, Duration, Size
 
@@ -185,7 +185,7 @@ class Shape(Strict):
 
     def disk_of(self, part: Filesystem) -> tuple[StorageKind, Disk] | None:
         """The disk that ``part`` is on, and its kind; None where there is none of that name."""
-        return next(((kind, disk) for kind in storage_kinds() if (name := getattr(part, kind.disk_word)) is not None
+        return next(((kind, disk) for kind in storage_kinds() if (name := getattr(part, kind.disk_field)) is not None
                      for disk in kind.disks(self) if disk.name == name), None)
 
     @property
@@ -203,7 +203,7 @@ class Shape(Strict):
     @property
     def has_storage(self) -> bool:
         """Whether it has any."""
-        return bool(kinds_in(self))
+        return bool(storage_kinds_in(self))
 
     def preferred_nodes(self, service: str) -> tuple[str, ...]:
         """Where ``service`` may run, best first."""

@@ -1,11 +1,10 @@
-"""What every kind of cluster software says of itself: its timing, what it can do, what it looks like from outside.
+"""The plug-in interface for cluster software: its timing, its capabilities and how it can be observed.
 
-A kind is one model in a folder of its own, ``harness/fenceline/stacks/<kind>``, which is found through the registry; a topology's
-``stack.kind`` chooses it. What the rest of the house must know of a kind it asks of that model: nothing outside of its
-folder knows it by name.
+Each stack has a model in its own folder, ``fenceline/stacks/<kind>``, and is found through the registry. A topology
+selects it with ``stack.kind``. Other packages learn about a stack only through that model, and never name it.
 
-Where a service prefers to run, and whether it goes back there, is said once, in its failover domain; what a product
-calls ``auto_failback``, ``nopreempt`` or a priority follows from that.
+A service's preferred nodes and its failback are set once, in its failover domain. Product settings such as
+``auto_failback``, ``nopreempt`` and priorities are derived from the domain.
 """
 
 from __future__ import annotations
@@ -18,230 +17,230 @@ from pydantic import Field
 
 from fenceline.core.errors import HostError
 from fenceline.core.registry import Registry, stale_checkout
-from fenceline.model.layout import Layout
+from fenceline.model.topology_view import TopologyView
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Duration
 
 
 class Heuristics(Strict):
-    """Commands by which a member knows whether it is well; see corosync-qdevice(8)."""
+    """Commands with which a member tests its own health. See corosync-qdevice(8)."""
 
-    mode: Literal["on", "sync", "off"] = Field("sync", description="on: at an interval too; sync: when the membership "
-                                                                   "changes")
-    interval: Duration = Field(30.0, ge=1, description="for the mode on")
-    timeout: Duration = Field(5.0, ge=0.1, description="for all commands together")
-    sync_timeout: Duration = Field(15.0, ge=0.1, description="likewise while the membership changes")
+    mode: Literal["on", "sync", "off"] = Field("sync", description="on: run at an interval and on membership changes; sync: only on membership changes")
+    interval: Duration = Field(30.0, ge=1, description="time between two runs, in the mode on")
+    timeout: Duration = Field(5.0, ge=0.1, description="timeout for all commands together")
+    sync_timeout: Duration = Field(15.0, ge=0.1, description="the same timeout during a membership change")
     commands: dict[Name, Annotated[str, Field(pattern=r"^/\S")]] = Field(
-        min_length=1, description="each a command line; its exit status 0 is good")
+        min_length=1, description="command lines by name; exit status 0 means healthy")
 
 
 class Quorum(Strict):
-    """Who may go on after a split."""
+    """The rules that decide which partition may carry on after a split."""
 
     policy: Literal["majority", "two_node", "qdevice"] = "majority"
-    device: Name | None = Field(None, description="the machine with corosync-qnetd, for policy qdevice")
+    device: Name | None = Field(None, description="the machine that runs corosync-qnetd, for the policy qdevice")
     algorithm: Literal["ffsplit", "lms"] = "ffsplit"
-    tie_breaker: Name = Field("lowest", description="whom the quorum device votes for where both halves are as good: "
-                                                    "the part with the lowest or the highest node id (lowest, "
-                                                    "highest), or with the node of this name")
-    device_timeout: Duration = Field(3.0, ge=0.1, description="the quorum device's vote counts as lost after so long")
-    sync_timeout: Duration = Field(6.0, ge=0.1, description="likewise while the membership changes; SBD trusts no "
-                                                            "quorum that may take longer than its watchdog")
-    connect_timeout: Duration = Field(2.0, ge=0.1, description="how long a connection to the quorum device may take")
-    heuristics: Heuristics | None = Field(None, description="what a member looks at by itself; the quorum device votes "
-                                                            "for the part whose look is good")
-    auto_tie_breaker: Name | None = Field(None, description="without a quorum device: of two equal halves the one with "
-                                                            "this node goes on; said likewise")
-    last_man_standing: bool = Field(False, description="after each loss fewer votes are expected, so that losses one "
-                                                       "after the other are survived")
-    last_man_standing_window: Duration = Field(10.0, ge=0.1, description="between a loss and fewer expected votes")
-    wait_for_all: bool = Field(True, description="no quorum before all nodes were seen once: else whoever boots "
-                                                 "first fences the others")
+    tie_breaker: Name = Field("lowest", description="the partition that the quorum device prefers in a tie: the one with the lowest or highest node id (lowest, highest), or with the node of this name")
+    device_timeout: Duration = Field(3.0, ge=0.1, description="time after which the quorum device's vote counts as lost")
+    sync_timeout: Duration = Field(6.0, ge=0.1, description="the same timeout during a membership change; SBD requires it to be shorter than its watchdog timeout")
+    connect_timeout: Duration = Field(2.0, ge=0.1, description="timeout for connecting to the quorum device")
+    heuristics: Heuristics | None = Field(None, description="health checks on each member; the quorum device prefers the partition that passes them")
+    auto_tie_breaker: Name | None = Field(None, description="without a quorum device: of two equal halves, the one with this node keeps quorum; takes the same values as tie_breaker")
+    last_man_standing: bool = Field(False, description="lower the expected votes after each loss, so that the cluster survives successive losses")
+    last_man_standing_window: Duration = Field(10.0, ge=0.1, description="time from a loss until the expected votes are lowered")
+    wait_for_all: bool = Field(True, description="no quorum until all nodes have been seen once; otherwise the first node to boot fences the others")
     without_quorum: Literal["stop", "freeze", "ignore", "suicide"] = Field(
         "stop", description="Pacemaker's no-quorum-policy")
-    stop_within: Duration = Field(20.0, description="a partition that lost quorum has stopped its services by then")
+    stop_within: Duration = Field(20.0, description="time within which a partition that lost quorum must stop its services")
 
 
-#: Of a stack that knows no quorum: every part that is left goes on.
+#: For a stack without quorum: every partition carries on.
 NO_QUORUM = Quorum(without_quorum="ignore", wait_for_all=False)
 
 
 class StackModel(Strict):
-    """The part of a topology under ``stack``. Every kind has its own fields for its timing, and ``quorum``: a field, or
-    a property that is NO_QUORUM."""
+    """The ``stack`` section of a topology.
+
+    Each kind adds its own timing fields, and has ``quorum`` either as a field or as a property that returns
+    ``NO_QUORUM``.
+    """
 
     kind: str
-    start: Literal["boot", "never"] = Field("boot", description="when a member starts its cluster software; never: by "
-                                                                "hand, on a cluster of `fenceline up`")
+    start: Literal["boot", "never"] = Field("boot", description="when a member starts its cluster software; never: you start it by hand, on a cluster from `fenceline up`")
 
-    #: It is meant where a topology says nothing of its stack.
+    #: Whether this stack applies to a topology that has no ``stack`` section.
     is_default: ClassVar[bool] = False
-    #: What can be done to it (``fenceline.stacks.offers``).
+    #: The capabilities that steps and faults can require of it.
     abilities: ClassVar[frozenset[str]] = frozenset()
-    #: It decides itself what runs where: bonds between services, recovery, resources on all nodes, remote nodes.
+    #: Whether it has a resource manager, which supports constraints between services, recovery policies, clones and
+    #: remote nodes.
     manages_resources: ClassVar[bool] = False
-    #: It moves addresses and nothing else, and members know nothing of each other (``runs_everywhere`` too).
+    #: Whether it only moves addresses, and its members keep no membership. This implies ``runs_everywhere``.
     moves_addresses_only: ClassVar[bool] = False
-    #: The daemons of a service run on every member, whoever has its address: what is told apart is who has that.
+    #: Whether a service's applications run on every member, so that only the address has an owner.
     runs_everywhere: ClassVar[bool] = False
-    #: Its members agree on one of them that decides for all.
-    has_coordinator: ClassVar[bool] = False
-    #: It is on Corosync: ``token`` and ``consensus`` (s) are its own, members have votes, the agent asks for quorum.
+    #: Whether the members elect a leader that decides for all, such as Pacemaker's DC.
+    has_leader: ClassVar[bool] = False
+    #: Whether it uses Corosync. It then has ``token`` and ``consensus`` in seconds, its members have votes, and the
+    #: guest agent reports quorum.
     on_corosync: ClassVar[bool] = False
-    #: Whether a lost member that ran nothing is left alone.
+    #: Whether a lost member that ran no resources is left unfenced.
     spares_idle: ClassVar[bool] = False
-    #: Services with the same preferred node can't be told apart: they move together.
+    #: Whether services with the same preferred node always move together.
     moves_by_preferred_node: ClassVar[bool] = False
-    #: With less (kbit/s) a member does not hear all that the others say.
+    #: The rate in kbit/s below which a member misses heartbeats.
     heartbeat_kbit: ClassVar[int] = 20
-    #: The kind of packets (``fenceline.faults.traffic``) by which the members hear each other.
+    #: The kind of traffic (``fenceline.faults.traffic``) that carries the heartbeats.
     packets: ClassVar[str] = ""
-    #: So long (s) an agent may take to start or to stop a part of a service before that has failed.
+    #: The timeout in seconds for starting or stopping a resource.
     action_timeout_s: ClassVar[float] = 40.0
-    #: The daemons on a member that a fault may kill, and how ``pgrep -x`` (15 characters) knows them.
-    own_daemons: ClassVar[Mapping[str, str]] = {}
-    #: Those of them without which a member is as good as before; and those without which it is one, and can't serve.
-    spare_daemons: ClassVar[frozenset[str]] = frozenset()
+    #: The daemons that a fault may kill, each with its process name for ``pgrep -x`` (at most 15 characters).
+    known_daemons: ClassVar[Mapping[str, str]] = {}
+    #: Daemons whose loss does not affect a member, and daemons without which it stays a member but cannot run services.
+    optional_daemons: ClassVar[frozenset[str]] = frozenset()
     serving_daemons: ClassVar[frozenset[str]] = frozenset()
-    #: Those of ``own_daemons`` that run on remote nodes, and on no member.
+    #: The ``known_daemons`` that run on remote nodes and not on members.
     remote_daemons: ClassVar[frozenset[str]] = frozenset()
-    #: The units of the cluster software on a remote node.
+    #: The systemd units of the cluster software on a remote node.
     remote_units: ClassVar[tuple[str, ...]] = ()
-    #: The units of the cluster software on a member, in the order in which they start.
-    own_units: ClassVar[tuple[str, ...]] = ()
-    #: The first process of the last of them, as ``pgrep -x`` knows it.
+    #: The systemd units of the cluster software on a member, in start order.
+    base_units: ClassVar[tuple[str, ...]] = ()
+    #: The main process of the last unit, for ``pgrep -x``.
     first_process: ClassVar[str] = ""
-    #: A program for the guests, standard library only: its ``watch(config, tell)`` makes the thread that tells the
-    #: agent who is a member, and whether they have quorum. None: nobody tells.
+    #: A Python file for the guests that uses only the standard library. Its ``watch(config, tell)`` creates the thread
+    #: that reports membership and quorum to the guest agent. None if the stack has no such program.
     membership: ClassVar[Path | None] = None
-    #: Debian packages that the guest image has for it beside its own.
+    #: Additional Debian packages for the guest image.
     packages: ClassVar[frozenset[str]] = frozenset()
-    #: Its log on a member, which the agent follows.
+    #: The log file on a member, which the guest agent follows.
     log_file: ClassVar[str] = ""
-    #: Where a member says whom the cluster wants to fence: (file, pattern with the groups target and why). None where
-    #: no file does.
+    #: (file, pattern with the groups ``target`` and ``why``) for the log lines in which a member wants to fence a node.
+    #: None if the stack logs no such line.
     unclean_log: ClassVar[tuple[str, str] | None] = None
-    #: Likewise where a node says that it begins to start a resource, and to stop one, with the group resource.
+    #: (file, pattern with the group ``resource``) for the log lines in which a node begins to start or stop a resource.
     start_log: ClassVar[tuple[str, str] | None] = None
     stop_log: ClassVar[tuple[str, str] | None] = None
 
     @property
     def packets_port(self) -> int | None:
-        """The port of its ``packets``, where a topology chooses it."""
+        """The port of the heartbeat traffic, if the topology chooses it."""
         return None
 
     @property
     def runs_own_configuration(self) -> bool:
-        """Whether the cluster's own files are run as they are, with their mistakes."""
+        """Whether the cluster runs the user's configuration files unchanged, including their mistakes."""
         return False
 
     @property
-    def kept_down(self) -> frozenset[str]:
-        """Resources and members that the cluster's own configuration keeps stopped or in standby: its mistake, and no
-        reason to wait."""
+    def kept_stopped(self) -> frozenset[str]:
+        """Resources and members that the user's configuration keeps stopped or in standby. No wait includes them."""
         return frozenset()
 
     @property
-    def handover(self) -> float:
-        """How long (s) two nodes may have an address while it changes hands: none."""
+    def handover_s(self) -> float:
+        """Seconds for which two nodes may both have an address while it moves."""
         return 0.0
 
     @property
     def failback_s(self) -> float | None:
-        """For how long (s) a service whose domain has ``failback`` stays away on purpose when its preferred node is
-        back; None where the configuration may say otherwise than the domain."""
+        """Seconds that a service with ``failback`` deliberately waits before it returns to its preferred node.
+
+        None if the user's configuration may differ from the failover domain.
+        """
         return None if self.runs_own_configuration else 0.0
 
     @property
     def quorum_device_s(self) -> float:
-        """How long (s) the members wait for their quorum device while they change; 0 where there is none."""
+        """Seconds that members wait for the quorum device during a membership change, or 0 without a device."""
         return 0.0
 
-    def stopped_without(self, topology: Layout, pinged: Collection[str]) -> frozenset[str]:
-        """The services that run nowhere when none of the members reaches any of ``pinged``."""
+    def stopped_without(self, topology: TopologyView, pinged: Collection[str]) -> frozenset[str]:
+        """Return the services that must stop if no member reaches any of the ping nodes ``pinged``."""
         return frozenset()
 
     @property
-    def unpinged_s(self) -> float:
-        """For how long (s) no ping node may answer before anybody is to act on it."""
+    def ping_loss_timeout_s(self) -> float:
+        """Seconds for which all ping nodes may be unreachable before the cluster must react."""
         return 0.0
 
     @property
-    def patience_s(self) -> float:
-        """For how long (s) a member may be silent before the others take it for dead."""
+    def member_timeout_s(self) -> float:
+        """Seconds that a member may be silent before the others declare it dead."""
         raise NotImplementedError
 
     @property
     def notice_s(self) -> float:
-        """What passes (s) until the others have agreed that a silent member is gone, or a check that failed counts."""
+        """Seconds until the others agree that a silent member is gone, or until a failed health check takes effect."""
         raise NotImplementedError
 
     @property
     def detection_s(self) -> float:
-        """Likewise, of a member alone (s)."""
+        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this ignores health checks.
+        """
         return self.notice_s
 
     @property
     def forming_s(self) -> float | None:
-        """What one new membership takes at most (s); None where there is none."""
+        """The longest time to form a new membership, in seconds. None if the stack has no membership."""
         return None
 
-    def heartbeat_networks(self, topology: Layout) -> tuple[str, ...]:
-        """The networks over which the members hear each other."""
+    def heartbeat_networks(self, topology: TopologyView) -> tuple[str, ...]:
+        """Return the networks that carry the members' heartbeats."""
         return topology.networks_with("heartbeat")
 
-    def daemons(self, topology: Layout) -> dict[str, str]:
-        """Those of ``own_daemons`` that run on every member of ``topology``."""
-        return dict(self.own_daemons)
+    def daemons(self, topology: TopologyView) -> dict[str, str]:
+        """Return the ``known_daemons`` that run on every member of ``topology``."""
+        return dict(self.known_daemons)
 
-    def units(self, topology: Layout) -> tuple[str, ...]:
-        """The units of the cluster software on every member, in the order in which they start."""
-        return self.own_units
+    def units(self, topology: TopologyView) -> tuple[str, ...]:
+        """Return the systemd units of the cluster software on every member, in start order."""
+        return self.base_units
 
-    def moved_with(self, topology: Layout, service: str) -> tuple[str, ...]:
-        """What moves together with ``service``, beyond what the services say themselves."""
+    def moved_with(self, topology: TopologyView, service: str) -> tuple[str, ...]:
+        """Return the services that the stack moves together with ``service``, beyond the topology's constraints."""
         return ()
 
-    def resource_of(self, topology: Layout, service: str, part: Any) -> str | None:
-        """What ``start_log`` and ``stop_log`` call the ``part`` of ``service``'s group; None: it is not known."""
+    def resource_of(self, topology: TopologyView, service: str, part: Any) -> str | None:
+        """Return the name that ``start_log`` and ``stop_log`` use for ``part``, a resource of ``service``, or None if
+        unknown.
+        """
         return None
 
-    def forgives(self, topology: Layout, service: str) -> bool:
-        """Whether a node on which ``service`` failed may have it again without anybody's help."""
+    def clears_failures(self, topology: TopologyView, service: str) -> bool:
+        """Return whether a node on which ``service`` failed becomes eligible again without a manual cleanup."""
         return False
 
     @property
-    def makes_room(self) -> bool:
-        """Whether the loss of a node may move services on others, which have to make room for its own."""
+    def displaces_services(self) -> bool:
+        """Whether the loss of a node may move services on other nodes, to free capacity for the lost node's services.
+        """
         return False
 
-    def problems(self, topology: Layout) -> list[str]:
-        """Everything in ``topology`` that the stack can't do, one line each, beginning with the path to the field."""
+    def problems(self, topology: TopologyView) -> list[str]:
+        """Return what the stack does not support in ``topology``. Each line starts with the path to the field."""
         raise NotImplementedError
 
-    def make(self, topology: Layout, sessions: Mapping[str, Any], bmc_password: str,
+    def make(self, topology: TopologyView, sessions: Mapping[str, Any], bmc_password: str,
              is_reachable: Callable[[str], bool], slowdown: float) -> Any:
-        """The running stack (``fenceline.stacks.base.Stack``): see ``fenceline.stacks.base.make_stack``."""
+        """Return the running stack. See ``fenceline.stacks.base.make_stack``."""
         raise NotImplementedError
 
 
-#: Every kind of cluster software: its model, by its kind.
+#: The model of each kind of cluster software, by kind.
 STACKS: Registry[type[StackModel]] = Registry("stack", recursive=False)
 
 
-def kinds_with(trait: str) -> str:
-    """The kinds whose class attribute ``trait`` is set, in words: "pacemaker"."""
+def stacks_with(trait: str) -> str:
+    """Return the stacks whose class attribute ``trait`` is true, as text for a message: "pacemaker"."""
     return " or ".join(name for name, model in STACKS.items() if getattr(model, trait)) or "no stack"
 
 
 def default_stack() -> StackModel:
-    """The cluster software of a topology that says nothing of it.
+    """Return the stack of a topology that has no ``stack`` section.
 
     Raises:
-        HostError: no kind that is installed is for that.
+        HostError: If no installed stack is the default.
     """
     for model in STACKS.values():
         if model.is_default:
             return model()
-    raise HostError(f"no installed plug-in provides the stack of a topology that says nothing of it; there are "
-                    f"{', '.join(STACKS) or 'none'}", stale_checkout())
+    raise HostError(f"no installed plug-in provides the default stack; there are {', '.join(STACKS) or 'none'}", stale_checkout())

@@ -1,8 +1,8 @@
-"""What every kind of storage says of itself: what a topology says of it, what its disks are, what its loss costs.
+"""The plug-in interface for storage: its section in a topology, its disks, and the impact of losing it.
 
-A kind is a folder of its own, ``harness/fenceline/storage/<kind>``, with one ``StorageKind`` that is found through the registry.
-What the rest of the house must know of a kind it asks of that: ``topology.storage.<kind>`` is what a topology says of
-it, and a file system of a service names one of its disks by the kind's own word.
+Each kind has its own folder, ``fenceline/storage/<kind>``, with one ``StorageKind`` that is found through the registry.
+Other packages learn about the storage only through this interface. A topology configures it under ``storage.<kind>``,
+and a file system resource names one of its disks in the kind's ``disk_field``.
 """
 
 from __future__ import annotations
@@ -15,16 +15,18 @@ from typing import Any, ClassVar
 from pydantic import Field, create_model
 
 from fenceline.core.registry import Registry
-from fenceline.model.cost import Impact, Link
-from fenceline.model.layout import Layout, MountedPart
-from fenceline.model.managed import Managed, Promotable
+from fenceline.model.impact import Impact, Link
+from fenceline.model.topology_view import TopologyView, MountedResource
+from fenceline.model.managed_resources import ManagedResource, Promotable
 from fenceline.model.strict import Name, Strict
 
 
 @dataclass(frozen=True, slots=True)
 class Disk:
-    """A disk, an export or a mirror that a service's file system may be on. ``size`` in bytes; ``filesystem`` is made
-    on it once, None: none."""
+    """A disk, export or mirror that can hold a service's file system.
+
+    ``size`` is in bytes. ``filesystem`` is the type that is created on it once, or None.
+    """
 
     name: str
     size: int
@@ -33,7 +35,7 @@ class Disk:
 
 @dataclass(frozen=True, slots=True)
 class Mount:
-    """The words of a mount, as mount(8) wants them."""
+    """The arguments of mount(8)."""
 
     device: str
     fstype: str
@@ -41,10 +43,14 @@ class Mount:
 
 
 @dataclass(frozen=True, slots=True)
-class Wire:
-    """How the storage network shows who writes. ``port`` is its host's, of TCP; ``follow`` makes what follows one
-    connection to that (``fenceline.machines.tcp.Followed``); ``disk`` names the disk that is changed by what that
-    tells; None: none is."""
+class WireProtocol:
+    """How to detect writes in the traffic of the storage network.
+
+    Attributes:
+        port: The TCP port of the storage host.
+        follow: Creates the decoder for one TCP connection (see ``fenceline.machines.tcp``).
+        disk: Returns the name of the disk that a decoded message changes, or None.
+    """
 
     port: int
     follow: Callable[[], Any]
@@ -52,31 +58,34 @@ class Wire:
 
 
 class StorageKind:
-    """One kind of storage. Methods are asked only where the topology has some of it (``is_in``), unless they say
-    otherwise; a kind has of the methods that have an empty answer those that it needs."""
+    """One kind of storage.
 
-    #: The word under ``storage`` in a topology, and in the registry.
+    Methods are called only for topologies that use the kind (``is_used``), unless their docstring says otherwise.
+    Overriding the methods with an empty default result is optional.
+    """
+
+    #: The key under ``storage`` in a topology, and the name in the registry.
     name: ClassVar[str]
-    #: Its place among all, where they come one after the other.
+    #: The sort key among all kinds.
     order: ClassVar[int]
-    #: What a topology says of it: a type and the value that means none.
+    #: Its section in a topology: (type, default value that means "not used").
     section: ClassVar[tuple[Any, Any]]
-    #: The word by which a part ``filesystem`` of a service names one of its disks; what a topology calls such a disk
-    #: ("a LUN"), and where they are listed.
-    disk_word: ClassVar[str]
+    #: The field in which a ``filesystem`` resource names a disk, the term for such a disk in messages ("a LUN"), and
+    #: the path to the topology's list of disks.
+    disk_field: ClassVar[str]
     disk_title: ClassVar[str]
-    listed: ClassVar[str]
-    #: The field that names the machine which serves it, and what that machine is ("the iSCSI target").
+    disks_path: ClassVar[str]
+    #: The field that names the storage host, and the term for that host in messages ("the iSCSI target").
     host_field: ClassVar[str] = ""
     host_title: ClassVar[str] = ""
-    #: The kind of packets (``fenceline.faults.traffic``) that it sends.
+    #: The kind of traffic (``fenceline.faults.traffic``) that it sends.
     packets: ClassVar[str] = ""
-    #: Its disks are block devices: several nodes see the bytes of one.
+    #: Whether its disks are block devices that several nodes share.
     is_block: ClassVar[bool] = False
-    #: A node is promoted to use one of its disks, and the others are not meanwhile.
+    #: Whether a node must be promoted to use a disk, which excludes the other nodes.
     promotes: ClassVar[bool] = False
-    #: Its disks are SCSI disks which several nodes reach: one without a file system can carry SBD's pills, one with a
-    #: file system be reserved for those whose key is registered.
+    #: Whether its disks are shared SCSI disks. One without a file system can hold SBD's poison pills. One with a file
+    #: system can be reserved for the nodes whose keys are registered.
     is_scsi: ClassVar[bool] = False
 
     @property
@@ -84,158 +93,159 @@ class StorageKind:
         """``disk_title`` without its article."""
         return self.disk_title.partition(" ")[2]
 
-    def said(self, topology: Layout) -> Any:
-        """What ``topology`` says of it."""
+    def settings(self, topology: TopologyView) -> Any:
+        """Return this kind's section of ``topology``."""
         return getattr(topology.storage, self.name)
 
-    def is_in(self, topology: Layout) -> bool:
-        """Whether ``topology`` has some of it."""
-        return bool(self.said(topology))
+    def is_used(self, topology: TopologyView) -> bool:
+        """Return whether ``topology`` uses this kind."""
+        return bool(self.settings(topology))
 
-    def disks(self, topology: Layout) -> tuple[Disk, ...]:
-        """Its disks; none where there is none of it."""
+    def disks(self, topology: TopologyView) -> tuple[Disk, ...]:
+        """Return the disks of this kind. Empty if the topology does not use it."""
         raise NotImplementedError
 
     def fstype(self, disk: Disk) -> str | None:
-        """What a node mounts of ``disk``: ext4, nfs, ...; None: nothing."""
+        """Return the file system type that a node mounts from ``disk`` (ext4, nfs, ...), or None."""
         return disk.filesystem
 
-    def host(self, topology: Layout) -> str | None:
-        """The machine that it is on; None where the nodes have it themselves, or there is none of it."""
-        return getattr(self.said(topology), self.host_field, None) if self.host_field else None
+    def host(self, topology: TopologyView) -> str | None:
+        """Return the storage host. None if the disks are local to the nodes, or the topology does not use this kind."""
+        return getattr(self.settings(topology), self.host_field, None) if self.host_field else None
 
-    def problems(self, topology: Layout) -> list[str]:
-        """Everything that is wrong with it in ``topology``, one line each, beginning with the path to the field."""
+    def problems(self, topology: TopologyView) -> list[str]:
+        """Return its configuration errors in ``topology``. Each is one line that starts with the path to the field."""
         return []
 
-    def offers(self, topology: Layout) -> Iterable[str]:
-        """What can be done to it: words as in ``fenceline.stacks.offers``."""
+    def offers(self, topology: TopologyView) -> Iterable[str]:
+        """Return the capabilities that it adds to ``topology``, which steps and faults can require."""
         return ()
 
-    # -- what its loss costs -------------------------------------------------------------------------------
+    # -- impact of its loss --------------------------------------------------------------------------------
 
-    def links_lost(self, topology: Layout, links: frozenset[Link]) -> Impact:
-        """What is taken away where ``links`` between members lose all, beside the way to its host."""
+    def links_lost(self, topology: TopologyView, links: frozenset[Link]) -> Impact:
+        """Return the impact of losing ``links`` between members. The path to the storage host is handled elsewhere."""
         return Impact()
 
-    def packets_lost(self, topology: Layout) -> Impact:
-        """What is taken away where all of its packets are lost."""
+    def packets_lost(self, topology: TopologyView) -> Impact:
+        """Return the impact of losing all of its traffic."""
         return Impact()
 
-    def device(self, topology: Layout, name: str) -> str:
-        """The device of its disk ``name`` as a member has it."""
+    def device(self, topology: TopologyView, name: str) -> str:
+        """Return the device path of the disk ``name`` on a member."""
         raise NotImplementedError
 
-    def backing(self, topology: Layout, name: str) -> str:
-        """The device behind its disk ``name``, on the machine that serves it."""
+    def backing(self, topology: TopologyView, name: str) -> str:
+        """Return the backing device of the disk ``name`` on the storage host."""
         raise NotImplementedError
 
-    # -- how it is made ------------------------------------------------------------------------------------
+    # -- provisioning --------------------------------------------------------------------------------------
 
-    def make_disks(self, topology: Layout, node: str, folder: Path) -> tuple[Path, ...]:
-        """The raw images that ``node`` is given for it, made in ``folder``.
+    def make_disks(self, topology: TopologyView, node: str, folder: Path) -> tuple[Path, ...]:
+        """Create the raw disk images of ``node`` in ``folder``, and return their paths.
 
         Raises:
-            HostError: they can't be made.
+            HostError: If an image cannot be created.
         """
         return ()
 
-    def seed(self, topology: Layout, node: str, seed: Any, secret: str) -> None:
-        """Makes ``node`` its host or its user, whichever it is, with ``seed`` (``fenceline.guest.seed.Seed``);
-        ``secret`` is shared by all nodes of a cluster, and no other."""
+    def seed(self, topology: TopologyView, node: str, seed: Any, secret: str) -> None:
+        """Configure ``node`` as the host or as a user of the storage, through ``seed`` (``fenceline.guest.seed.Seed``).
 
-    def watched(self, topology: Layout, node: str) -> dict[str, Any]:
-        """What the agent on ``node`` is told to watch of it: settings in agent.json."""
+        ``secret`` is shared by all nodes of this cluster, and by no other cluster.
+        """
+
+    def agent_settings(self, topology: TopologyView, node: str) -> dict[str, Any]:
+        """Return the settings for agent.json that make the guest agent on ``node`` watch this storage."""
         return {}
 
-    def up_lines(self, topology: Layout) -> list[str]:
-        """Shell lines that bring it up at a member's boot, for cluster software that does not do that itself."""
+    def boot_commands(self, topology: TopologyView) -> list[str]:
+        """Return shell commands that start the storage when a member boots, for stacks that do not manage it."""
         return []
 
-    def mount(self, topology: Layout, part: MountedPart, name: str) -> Mount:
-        """How ``part``, which is on its disk ``name``, is mounted."""
+    def mount(self, topology: TopologyView, part: MountedResource, name: str) -> Mount:
+        """Return the mount arguments for ``part``, a file system resource on the disk ``name``."""
         raise NotImplementedError
 
-    # -- what cluster software that manages resources runs for it -----------------------------------------
+    # -- resources for a resource manager ------------------------------------------------------------------
 
-    def promotables(self, topology: Layout) -> tuple[Promotable, ...]:
-        """What is promoted where one of its disks is used."""
+    def promotables(self, topology: TopologyView) -> tuple[Promotable, ...]:
+        """Return the promotable clones that must be promoted on a node before it uses a disk."""
         return ()
 
-    def activation(self, topology: Layout, name: str) -> Managed | None:
-        """What makes its disk ``name`` usable on a node before it is mounted there; None: it is."""
+    def activation(self, topology: TopologyView, name: str) -> ManagedResource | None:
+        """Return the resource that activates the disk ``name`` before it is mounted, or None if none is needed."""
         return None
 
-    def beside_locks(self, topology: Layout) -> tuple[Managed, ...]:
-        """What runs beside the lock manager of cluster file systems, on every member."""
+    def lock_manager_resources(self, topology: TopologyView) -> tuple[ManagedResource, ...]:
+        """Return the resources that run on every member together with the lock manager of cluster file systems."""
         return ()
 
-    # -- how it fares --------------------------------------------------------------------------------------
+    # -- observation ---------------------------------------------------------------------------------------
 
-    def wire(self, topology: Layout) -> Wire | None:
-        """How the storage network shows who writes to its disks; None: it does not."""
+    def wire_protocol(self, topology: TopologyView) -> WireProtocol | None:
+        """Return how to detect writes on the storage network, or None if they cannot be seen there."""
         return None
 
-    def unwell(self, cluster: Any) -> list[str]:
-        """What keeps it from being whole in the standing ``cluster``, in words."""
+    def health_problems(self, cluster: Any) -> list[str]:
+        """Return the health problems of this storage in the running ``cluster``, as messages."""
         return []
 
     def resync_s(self, cluster: Any) -> float:
-        """For how long (s) a resync that is under way in the standing ``cluster`` may go on at most; 0: none is."""
+        """Return the longest time in seconds that a current resync in ``cluster`` may still take, or 0 if none runs."""
         return 0.0
 
 
-#: Every kind of storage, by its name.
+#: All kinds of storage, by name.
 STORAGE: Registry[StorageKind] = Registry("storage", recursive=False)
 
 
 def storage_kinds() -> tuple[StorageKind, ...]:
-    """All that there are, in their order."""
+    """Return all installed kinds of storage, sorted by ``order``."""
     return tuple(sorted(STORAGE.values(), key=lambda kind: (kind.order, kind.name)))
 
 
-def kinds_in(topology: Layout) -> tuple[StorageKind, ...]:
-    """Those that ``topology`` has some of."""
-    return tuple(kind for kind in storage_kinds() if kind.is_in(topology))
+def storage_kinds_in(topology: TopologyView) -> tuple[StorageKind, ...]:
+    """Return the kinds of storage that ``topology`` uses."""
+    return tuple(kind for kind in storage_kinds() if kind.is_used(topology))
 
 
-def scsi_disks() -> StorageKind:
-    """The kind whose disks carry SBD's pills, and can be reserved."""
+def scsi_storage_kind() -> StorageKind:
+    """Return the kind whose disks can hold SBD's poison pills and SCSI reservations."""
     return next(kind for kind in storage_kinds() if kind.is_scsi)
 
 
-def reserved_disks(topology: Layout) -> tuple[str, ...]:
-    """The disks of ``scsi_disks`` that a node loses when it is fenced by their reservations: those with a file
-    system."""
-    kind = scsi_disks()
-    return tuple(disk.name for disk in kind.disks(topology) if disk.filesystem) if kind.is_in(topology) else ()
+def reserved_disks(topology: TopologyView) -> tuple[str, ...]:
+    """Return the SCSI disks that a node loses when fence_scsi fences it: those with a file system."""
+    kind = scsi_storage_kind()
+    return tuple(disk.name for disk in kind.disks(topology) if disk.filesystem) if kind.is_used(topology) else ()
 
 
-def twice(path: str, names: list[str]) -> list[str]:
-    """That some of ``names`` are the same, in words."""
+def duplicate_problems(path: str, names: list[str]) -> list[str]:
+    """Return a message for each name that occurs more than once in the field ``path``."""
     return [f"{path}: {name!r} is there twice" for name in sorted({name for name in names if names.count(name) > 1})]
 
 
-def host_problems(topology: Layout, kind: StorageKind) -> list[str]:
-    """What is wrong with the machine that serves ``kind``."""
-    path, host, found = f"storage.{kind.name}", kind.host(topology), []
+def host_problems(topology: TopologyView, kind: StorageKind) -> list[str]:
+    """Return the configuration errors of the storage host of ``kind``."""
+    path, host, problems = f"storage.{kind.name}", kind.host(topology), []
     if host not in topology.nodes:
-        found.append(f"{path}.{kind.host_field}: there is no node {host!r}; there are {', '.join(topology.nodes)}")
+        problems.append(f"{path}.{kind.host_field}: there is no node {host!r}; there are {', '.join(topology.nodes)}")
     elif topology.nodes[host].role != "storage":
-        found.append(f"{path}.{kind.host_field}: {host!r} has the role {topology.nodes[host].role}, not storage")
+        problems.append(f"{path}.{kind.host_field}: {host!r} has the role {topology.nodes[host].role}, not storage")
     if not topology.networks_with("storage"):
-        found.append(f"{path}: no network has the role storage")
-    return found
+        problems.append(f"{path}: no network has the role storage")
+    return problems
 
 
 def storage_model() -> type[Strict]:
-    """``storage`` of a topology: all kinds that there are."""
+    """Build the model of a topology's ``storage`` section, with one field per installed kind."""
     return create_model("Storage", __base__=Strict, __doc__="Shared storage of the cluster.", **{
         kind.name: kind.section for kind in storage_kinds()})
 
 
-def on_a_disk(base: type[Strict]) -> type[Strict]:
-    """``base`` with a field for each kind of storage, which names one of its disks."""
+def with_disk_fields(base: type[Strict]) -> type[Strict]:
+    """Extend the model ``base`` with the ``disk_field`` of each kind of storage."""
     return create_model("OnADisk", __base__=base, **{
-        kind.disk_word: (Name | None, Field(None, description=f"{kind.disk_title} of {kind.listed}"))
+        kind.disk_field: (Name | None, Field(None, description=f"{kind.disk_title} of {kind.disks_path}"))
         for kind in storage_kinds()})

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pydantic import model_validator
 
 from fenceline.model.consistency import problems
-from fenceline.model.mistakes import unplanted
+from fenceline.model.mistakes import remaining_problems
 from fenceline.model.service import Daemon, Filesystem, NfsExport, Resource, Service, Vip, VirtualServer
 from fenceline.model.shape import Shape
 
@@ -17,7 +17,7 @@ class Topology(Shape):
 
     @model_validator(mode="after")
     def _consistent(self) -> Topology:
-        found = unplanted(problems(self), self.mistakes)
+        found = remaining_problems(problems(self), self.mistakes)
         if found:
             raise ValueError("\n".join(found))
         return self

@@ -12,11 +12,11 @@ from typing import Any
 import pymysql
 
 from fenceline.core.clock import Clock, Flag, Task
-from fenceline.model.daemon import DATABASE_USER, RECORDS
+from fenceline.model.daemon import DATABASE_USER, RECORDS_TABLE
 from fenceline.observe.appends import INTERVAL, PATIENCE, Appends
 
-_INSERT = f"INSERT INTO {RECORDS} (id, node) VALUES (%s, @@hostname)"
-_READ = f"SELECT id, node, sequence FROM {RECORDS} ORDER BY sequence"
+_INSERT = f"INSERT INTO {RECORDS_TABLE} (id, node) VALUES (%s, @@hostname)"
+_READ = f"SELECT id, node, sequence FROM {RECORDS_TABLE} ORDER BY sequence"
 
 
 class SqlWriter:

@@ -1,6 +1,6 @@
 """Who writes to the shared disks, as the storage network shows it: mount tables can lie, the wire can't.
 
-Whatever a kind of storage calls a write (``fenceline.model.storage.Wire``) is seen as it passes the storage bridge,
+Whatever a kind of storage calls a write (``fenceline.model.storage.WireProtocol``) is seen as it passes the storage bridge,
 where the kernel stamps it.
 """
 
@@ -13,7 +13,7 @@ from fenceline.machines.network import Networks
 from fenceline.machines.sockets import TcpTo
 from fenceline.machines.tcp import Followed, Segment, dissect
 from fenceline.model.addressing import address
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
@@ -76,7 +76,7 @@ class WriteObserver(TimedObserver):
         super().__init__(log, loop)
         self._fabric = fabric
         networks = topology.networks_with("storage")
-        self._wires = {wire.port: wire for kind in kinds_in(topology) if (wire := kind.wire(topology)) is not None}
+        self._wires = {wire.port: wire for kind in storage_kinds_in(topology) if (wire := kind.wire_protocol(topology)) is not None}
         self._network = networks[0] if networks and self._wires else None
         self._nodes = {str(address(topology, node, self._network)): node for node in topology.cluster_nodes
                        if self._network in topology.networks_of(node)} if self._network else {}

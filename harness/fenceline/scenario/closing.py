@@ -29,7 +29,7 @@ from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event
 from fenceline.model.fencing import SCSI
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, Judgement, Verdict
 from fenceline.observe.log import EventLog
@@ -174,7 +174,7 @@ def become_whole(cluster: Any) -> bool:
     topology = cluster.topology
     within = topology.boot_time + (topology.boot_deadline + topology.form_deadline) * cluster.driver.slowdown
     ending.wait(within)
-    if ending.problems and (resync_s := sum(kind.resync_s(cluster) for kind in kinds_in(topology))):
+    if ending.problems and (resync_s := sum(kind.resync_s(cluster) for kind in storage_kinds_in(topology))):
         # how long that takes is a matter of the disk's size; what has waited for it is done afterwards
         more = math.ceil(resync_s + topology.stack.action_timeout_s)
         within += more

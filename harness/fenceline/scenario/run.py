@@ -23,7 +23,7 @@ from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
 from fenceline.machines.image import find_image, recipe_key
-from fenceline.model.event import course_key
+from fenceline.model.event import trace_hash
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Verdict
@@ -148,7 +148,7 @@ class Run:
             try:
                 if self.log.clock.is_repeatable:
                     self.bursts = sum(event.kind == "burst" for event in events)
-                    self.note(course=course_key(events), traffic=self.log.clock.traffic, bursts=self.bursts)
+                    self.note(course=trace_hash(events), traffic=self.log.clock.traffic, bursts=self.bursts)
                 replace_file(self.folder / "verdict.json", judgement_to_json(judgement))
             except OSError as error:
                 if judgement.verdict is not Verdict.FAIL:

@@ -23,7 +23,7 @@ from collections.abc import Iterable
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.fencing import IPMI, SBD
 from fenceline.model.machines import is_machine
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Service, Topology
 
 
@@ -47,7 +47,7 @@ def agent_file(service: Service) -> str | None:
 
 def components(topology: Topology) -> tuple[str, ...]:
     """The units of the cluster software that may be stopped alone; none where all is one."""
-    found = topology.stack.own_units
+    found = topology.stack.base_units
     return found if len(found) > 1 else ()
 
 
@@ -56,7 +56,7 @@ def packets(topology: Topology) -> frozenset[str]:
     found = {"arp", "http", topology.stack.packets}
     if IPMI in topology.fencing.devices:
         found.add("ipmi")
-    found |= {kind.packets for kind in kinds_in(topology) if kind.packets}
+    found |= {kind.packets for kind in storage_kinds_in(topology) if kind.packets}
     return frozenset(found)
 
 
@@ -66,7 +66,7 @@ def offers(topology: Topology) -> frozenset[str]:
     if any(kind.restarts(service.daemon.agent) for service in topology.services.values() if service.daemon
            for kind in DAEMON_KINDS.values()):
         found.add("restart")
-    if topology.stack.has_coordinator:
+    if topology.stack.has_leader:
         found.add("DC")
     if topology.fencing.method != "none":
         found.add("fencing")
@@ -76,7 +76,7 @@ def offers(topology: Topology) -> frozenset[str]:
         found.add("PDU")
     if SBD in topology.fencing.devices:
         found.add("watchdog")
-    for kind in kinds_in(topology):
+    for kind in storage_kinds_in(topology):
         found |= set(kind.offers(topology))
     if topology.stack.quorum.policy == "qdevice":
         found.add("quorum device")

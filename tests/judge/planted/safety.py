@@ -108,7 +108,7 @@ def replicas_of_two_histories(scene: Scene) -> Made:
 
 
 def _long_enough(scene: Scene) -> bool:
-    return scene.until_ns - scene.begin_ns > (scene.topology.stack.handover + 1) * SECOND
+    return scene.until_ns - scene.begin_ns > (scene.topology.stack.handover_s + 1) * SECOND
 
 
 @plant("single VIP owner", least_s=0.3)
@@ -153,7 +153,7 @@ def taken_from_a_node_that_only_hangs(scene: Scene) -> Made:
         span = scene.at(begin_ns, begin_ns + SECOND // 5, scene.random)
         keys = [key for key in scene.exclusive_keys() if one.node in span.held(key)]
         key, other = pick(scene, keys), pick(scene, span.free(*keys))
-        if key and other and scene.topology.stack.handover == 0:
+        if key and other and scene.topology.stack.handover_s == 0:
             return add(scene, [scene.fact(span.begin_ns, other, key, True)])
     return None
 

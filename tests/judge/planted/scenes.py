@@ -15,7 +15,7 @@ from fenceline.judge.agreed import is_expected
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, Interval, Key, resource_key
 from fenceline.model.addressing import mac
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Service, Topology
 

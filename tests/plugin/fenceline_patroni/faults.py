@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.step_text import StepText
-from fenceline.model.cost import Impact
+from fenceline.model.impact import Impact
 from fenceline_patroni import config
 
 

@@ -22,8 +22,8 @@ class Patroni(StackModel):
     abilities: ClassVar[frozenset[str]] = frozenset({"move", "quorum", "restart"})
     runs_everywhere: ClassVar[bool] = True  # the others are its replicas
     packets: ClassVar[str] = "arp"
-    own_daemons: ClassVar[Mapping[str, str]] = {"patroni": "patroni", "etcd": "etcd"}
-    own_units: ClassVar[tuple[str, ...]] = ("etcd", "patroni")
+    known_daemons: ClassVar[Mapping[str, str]] = {"patroni": "patroni", "etcd": "etcd"}
+    base_units: ClassVar[tuple[str, ...]] = ("etcd", "patroni")
     first_process: ClassVar[str] = "patroni"
     log_file: ClassVar[str] = "/var/log/patroni/patroni.log"
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
@@ -42,7 +42,7 @@ class Patroni(StackModel):
         return Quorum(stop_within=self.ttl)
 
     @property
-    def patience_s(self) -> float:
+    def member_timeout_s(self) -> float:
         return self.ttl
 
     @property

@@ -9,9 +9,9 @@ from collections.abc import Collection, Iterable, Mapping
 from functools import lru_cache
 from itertools import combinations
 
-from fenceline.model import damage
-from fenceline.model.cost import Impact, Link
-from fenceline.model.storage import kinds_in
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact, Link
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 
 Partition = frozenset[str]
@@ -22,7 +22,7 @@ def is_survivable(topology: Topology, off: Collection[str] = (), cut: Collection
     """Return whether all services should keep running without the nodes that are ``off``, ``cut`` or ``paused``."""
     impact = Impact()
     for node in sorted({*off, *cut, *paused}):
-        impact |= damage.machine_lost(topology, node)
+        impact |= common_impacts.machine_lost(topology, node)
     return all(exemption_reason(topology, name, impact) is None for name in topology.services)
 
 
@@ -100,7 +100,7 @@ def unfenceable_nodes(topology: Topology, impact: Impact) -> frozenset[str]:
     """Return the nodes that cannot be fenced: each fencing level has a failed device, or most SBD devices are gone."""
     without_level = (node for node, _ in impact.devices_out if all(
         any((node, device) in impact.devices_out for device in level) for level in topology.fencing.levels_of(node)))
-    return impact.unfenceable | frozenset(without_level) | damage.pills_lost(topology, impact.pills).unfenceable
+    return impact.unfenceable | frozenset(without_level) | common_impacts.sbd_disks_lost(topology, impact.pills).unfenceable
 
 
 # -- partitions ----------------------------------------------------------------------------------------------
@@ -185,7 +185,7 @@ def connected_partitions(topology: Topology, impact: Impact) -> tuple[Partition,
 
 def _hear_each_other(unheard: Collection[Link], topology: Topology, first: str, second: str) -> bool:
     return any((network, first, second) not in unheard and (network, second, first) not in unheard
-               for network in damage.heartbeats(topology)
+               for network in common_impacts.heartbeat_networks(topology)
                if network in topology.networks_of(first) and network in topology.networks_of(second))
 
 
@@ -212,7 +212,7 @@ def affects_service(topology: Topology, service: str, node: str, impact: Impact,
     host = topology.storage_host(service)
     unavailable = impact.lost | impact.left | impact.unfit
     return (node in unavailable | impact.victims | set(victims)
-            or (topology.stack.makes_room and not in_place and not unavailable.isdisjoint(topology.service_nodes))
+            or (topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes))
             or (service, node) in impact.unfit_for
             or host in unavailable
             or bool((required_services if in_place else coupled_services)(topology, service) & (impact.disturbed | impact.stopped)))
@@ -221,7 +221,7 @@ def affects_service(topology: Topology, service: str, node: str, impact: Impact,
 def spans_nodes(topology: Topology, service: str) -> bool:
     """Return whether ``service`` depends on several nodes, because it runs or has a replica on each of them."""
     return topology.services[service].active == "all" or any(
-        service in damage.services_on(topology, disk.name) for kind in kinds_in(topology) if kind.promotes
+        service in common_impacts.services_on(topology, disk.name) for kind in storage_kinds_in(topology) if kind.promotes
         for disk in kind.disks(topology))
 
 

@@ -15,13 +15,13 @@ _IDLE_STATES = ("standby", "pending", "unclean", "maintenance")
 
 def status_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
     """Return the problems in ``status``, the data of a ``state`` event. The list is empty if the cluster is healthy."""
-    kept_down = topology.stack.kept_down
+    kept_down = topology.stack.kept_stopped
     members, resources = status["members"], status["resources"]
     online = {member["name"] for member in members if member["online"]}
     problems = []
     if not status["quorate"]:
         problems.append("the partition of the DC has no quorum")
-    if status["coordinator"] is None and topology.stack.has_coordinator:
+    if status["coordinator"] is None and topology.stack.has_leader:
         problems.append("no DC has been elected")
     problems += [f"{node} is not online" for node in topology.service_nodes if node not in online]
     problems += [f"{member['name']} is {state}" for member in members for state in _IDLE_STATES
@@ -41,4 +41,4 @@ def unmanaged_problems(topology: Topology, status: Mapping[str, Any]) -> list[st
     if any(member["maintenance"] for member in status["members"]):
         return []  # ``status_problems`` reports the member, which explains its unmanaged resources
     return [f"{resource['name']} is not managed" for resource in status["resources"]
-            if not resource["managed"] and resource["name"] not in topology.stack.kept_down]
+            if not resource["managed"] and resource["name"] not in topology.stack.kept_stopped]

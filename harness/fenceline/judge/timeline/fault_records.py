@@ -15,8 +15,8 @@ from fenceline.judge.timeline.history import History
 from fenceline.judge.noticed import unmissed
 from fenceline.judge.oldlogs import old_cost, once_unsaid
 from fenceline.judge.remotes import spared
-from fenceline.model.cost import Impact
-from fenceline.model.damage import pills_lost
+from fenceline.model.impact import Impact
+from fenceline.model.common_impacts import sbd_disks_lost
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Service, Topology
 
@@ -97,7 +97,7 @@ def _sbd_majority_impact(history: History, record: FaultRecord, records: list[Fa
     if not record.impact.pills:
         return Impact()
     lost_devices = record.impact.pills.union(*(other.impact.pills for other in records if other.is_active(record.begin.t_ns)))
-    return pills_lost(history.topology, lost_devices)
+    return sbd_disks_lost(history.topology, lost_devices)
 
 
 def _unmanaged_departure_impact(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
@@ -153,7 +153,7 @@ def _find_end_ns(history: History, record: FaultRecord) -> int | None:
     rebooted and are back.
     """
     ends = [record.healed_ns, scheduled_end_ns(record)]
-    if record.begin.data.get("once") and record.impact.is_passing:
+    if record.begin.data.get("once") and record.impact.is_transient:
         ends.append(record.injected_ns)
     machines = record.begin.data.get("gone_with")
     if machines:
@@ -180,7 +180,7 @@ def returned_ns(history: History, node: str, since_ns: int) -> int | None:
 def _declared_impact(begin: Event, topology: Topology) -> Impact:
     name, targets = str(begin.data.get("fault")), begin.data.get("targets") or ()
     if "cost" in begin.data:
-        return Impact.of(begin.data["cost"]) | once_unsaid(name, targets)
+        return Impact.from_dict(begin.data["cost"]) | once_unsaid(name, targets)
     return old_cost(topology, name, targets, begin.data.get("params") or {})
 
 

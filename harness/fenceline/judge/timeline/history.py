@@ -16,7 +16,7 @@ from itertools import chain
 
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event, is_fencing
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Resource, Service, Topology
 
 #: A guest agent reports the complete current state when it starts. A resource that it reports again within this time
@@ -193,7 +193,7 @@ def describe_start(key: Key) -> str:
 def all_resource_keys(topology: Topology) -> frozenset[Key]:
     """Return the keys of all service resources, and of the underlying disks that nodes must promote."""
     keys = {key for service in topology.services.values() for key in resource_keys(service)}
-    return frozenset(keys | {("primary", disk.name) for kind in kinds_in(topology) if kind.promotes
+    return frozenset(keys | {("primary", disk.name) for kind in storage_kinds_in(topology) if kind.promotes
                               for disk in kind.disks(topology)})
 
 

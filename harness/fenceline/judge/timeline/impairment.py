@@ -13,8 +13,8 @@ from fenceline.judge.exemptions.survivability import partition_victims, legitima
 from fenceline.judge.exclusive import CUTTING
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
-from fenceline.model import damage
-from fenceline.model.cost import Impact
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
 
@@ -39,7 +39,7 @@ def fencing_within_s(topology: Topology) -> float:
 
     The cluster may detect the cause at the last moment, and each fence device may use its full timeout.
     """
-    detection_s = 2 * damage.patience_s(topology)
+    detection_s = 2 * common_impacts.member_timeout_s(topology)
     fencing = topology.fencing
     return detection_s + fencing.timeout * max(1, len(fencing.in_order)) + fencing.waits_s
 
@@ -80,7 +80,7 @@ class _ImpairmentTracker:
             self.paused[node] = event.t_ns
         elif event.kind == "power.resumed":
             since_ns = self.paused.pop(node, event.t_ns)
-            if event.t_ns - since_ns < damage.NEARLY * damage.patience_s(self.topology) * SECOND:
+            if event.t_ns - since_ns < common_impacts.MEMBER_TIMEOUT_FRACTION * common_impacts.member_timeout_s(self.topology) * SECOND:
                 self.briefly_paused.add(node)
         elif event.kind == "bmc.done":
             return self._confirm_fencing(event)
@@ -176,8 +176,8 @@ class _ImpairmentTracker:
             impact |= remaining
             damage_only |= Impact() if remaining.unmanaged or remaining.unmanaged_on else remaining
         for node in sorted(self.down_for_cause | set(self.paused)):
-            impact |= damage.machine_lost(self.topology, node)
-            damage_only |= damage.machine_lost(self.topology, node)
+            impact |= common_impacts.machine_lost(self.topology, node)
+            damage_only |= common_impacts.machine_lost(self.topology, node)
         consequences = self.replicas.unfit(self.topology, impact, at_ns) | Impact(left=self._waiting_for_all(impact))
         impact, damage_only = impact | consequences, damage_only | consequences
         split, victims = partition_victims(self.topology, impact), legitimate_victims(self.topology, impact)

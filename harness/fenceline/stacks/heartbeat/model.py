@@ -26,9 +26,9 @@ class Heartbeat(StackModel):
     moves_by_preferred_node: ClassVar[bool] = True  # haresources knows no finer unit
     spares_idle: ClassVar[bool] = True  # "Dead node ... gave up resources" (hb_rsc_recover_dead_resources)
     packets: ClassVar[str] = "heartbeat"
-    own_daemons: ClassVar[Mapping[str, str]] = {"heartbeat": "heartbeat", "ipfail": "ipfail"}
-    spare_daemons: ClassVar[frozenset[str]] = frozenset({"ipfail"})
-    own_units: ClassVar[tuple[str, ...]] = ("heartbeat",)
+    known_daemons: ClassVar[Mapping[str, str]] = {"heartbeat": "heartbeat", "ipfail": "ipfail"}
+    optional_daemons: ClassVar[frozenset[str]] = frozenset({"ipfail"})
+    base_units: ClassVar[tuple[str, ...]] = ("heartbeat",)
     first_process: ClassVar[str] = "heartbeat"
     log_file: ClassVar[str] = "/var/log/ha-log"
 
@@ -69,7 +69,7 @@ class Heartbeat(StackModel):
         return NO_QUORUM
 
     @property
-    def patience_s(self) -> float:
+    def member_timeout_s(self) -> float:
         return self.deadtime
 
     @property
@@ -85,7 +85,7 @@ class Heartbeat(StackModel):
         return self.deadtime + self.keepalive
 
     def daemons(self, topology: Topology) -> dict[str, str]:
-        return {name: process for name, process in self.own_daemons.items() if name != "ipfail" or self.ipfail}
+        return {name: process for name, process in self.known_daemons.items() if name != "ipfail" or self.ipfail}
 
     def moved_with(self, topology: Topology, service: str) -> tuple[str, ...]:
         home = topology.preferred_nodes(service)[:1]

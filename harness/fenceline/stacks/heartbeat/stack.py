@@ -8,7 +8,7 @@ from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import agent_parameters, seed_daemon
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Session
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.heartbeat import config, status
@@ -51,8 +51,8 @@ class HeartbeatStack(SessionStack):
         seed.add("/etc/systemd/system/heartbeat.service.d/fenceline.conf", "[Service]\nRemainAfterExit=yes\n")
         # a rebooted node begins a new log: the agent reads membership from it
         seed.setup.append(f"rm -f {config.LOG} {config.DEBUG_LOG}")
-        for kind in kinds_in(topology):
-            seed.late += kind.up_lines(topology)
+        for kind in storage_kinds_in(topology):
+            seed.late += kind.boot_commands(topology)
         if topology.stack.start == "boot":
             seed.late.append("systemctl start heartbeat.service")
 

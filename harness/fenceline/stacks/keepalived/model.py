@@ -49,9 +49,9 @@ class Keepalived(StackModel):
     runs_everywhere: ClassVar[bool] = True
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
     packets: ClassVar[str] = "vrrp"
-    own_daemons: ClassVar[Mapping[str, str]] = {"keepalived": "keepalived", "haproxy": "haproxy"}
+    known_daemons: ClassVar[Mapping[str, str]] = {"keepalived": "keepalived", "haproxy": "haproxy"}
     serving_daemons: ClassVar[frozenset[str]] = frozenset({"haproxy"})
-    own_units: ClassVar[tuple[str, ...]] = ("keepalived",)
+    base_units: ClassVar[tuple[str, ...]] = ("keepalived",)
     first_process: ClassVar[str] = "keepalived"
     log_file: ClassVar[str] = "/var/log/keepalived.log"
 
@@ -81,7 +81,7 @@ class Keepalived(StackModel):
     router_id_first: int = Field(51, ge=1, le=200, description="virtual router id of the first service")
 
     @property
-    def handover(self) -> float:
+    def handover_s(self) -> float:
         """How long (s) both may have an address that is preempted: the one that takes it announces itself by an advert,
         and the other lets go when it hears that (RFC 9568, 6.4.3)."""
         return self.advert_interval
@@ -96,7 +96,7 @@ class Keepalived(StackModel):
         return NO_QUORUM
 
     @property
-    def patience_s(self) -> float:
+    def member_timeout_s(self) -> float:
         return 3 * self.advert_interval
 
     @property
@@ -113,10 +113,10 @@ class Keepalived(StackModel):
 
     def daemons(self, topology: Topology) -> dict[str, str]:
         there = {service.daemon.name for service in topology.services.values() if service.daemon}
-        return {name: process for name, process in self.own_daemons.items()
+        return {name: process for name, process in self.known_daemons.items()
                 if name not in self.serving_daemons or name in there}
 
-    def forgives(self, topology: Topology, service: str) -> bool:
+    def clears_failures(self, topology: Topology, service: str) -> bool:
         return True  # a check that succeeds again is all that it takes
 
     def moved_with(self, topology: Topology, service: str) -> tuple[str, ...]:

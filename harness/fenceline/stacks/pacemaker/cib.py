@@ -12,10 +12,10 @@ from fenceline.daemons.seeding import EXPORT_AGENT, agent_parameters, export_par
 from fenceline.model.addressing import service_subnet
 from fenceline.model.declared import AgentPart
 from fenceline.model.machines import is_machine
-from fenceline.model.managed import Promotable
+from fenceline.model.managed_resources import Promotable
 from fenceline.model.pacemakerwords import cib_head
 from fenceline.model.stack import StackModel
-from fenceline.model.storage import StorageKind, kinds_in
+from fenceline.model.storage import StorageKind, storage_kinds_in
 from fenceline.model.topology import Daemon, Filesystem, NfsExport, Resource, Service, Topology, Vip
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker import dlm
@@ -62,7 +62,7 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
     constraints = ET.SubElement(configuration, "constraints")
     add_connections(resources, topology)
     add_devices(resources, constraints, topology, bmc_password)
-    for kind in kinds_in(topology):
+    for kind in storage_kinds_in(topology):
         for one in kind.promotables(topology):
             _promotable(resources, topology, one)
     if topology.cluster_mountpoints:
@@ -123,14 +123,14 @@ def _promotable(resources: ET.Element, topology: Topology, one: Promotable) -> N
     clone = ET.SubElement(resources, "clone", {"id": identity})
     attributes(clone, "meta_attributes", f"{identity}-meta", {
         "promotable": "true", "notify": "true", "interleave": "true", "clone-max": str(len(topology.cluster_nodes)),
-        "clone-node-max": "1", "promoted-max": str(one.most), "promoted-node-max": "1"})
+        "clone-node-max": "1", "promoted-max": str(one.promoted_max), "promoted-node-max": "1"})
     add_managed(clone, one.managed)
 
 
 def _disks_of(topology: Topology, service: str) -> list[tuple[StorageKind, str]]:
     """What the file systems of ``service`` are on: a kind of storage, and a disk of it, for each."""
-    return [(kind, part.disks[kind.disk_word]) for part in topology.services[service].group
-            if isinstance(part, Filesystem) for kind in kinds_in(topology) if kind.disk_word in part.disks]
+    return [(kind, part.disks[kind.disk_field]) for part in topology.services[service].group
+            if isinstance(part, Filesystem) for kind in storage_kinds_in(topology) if kind.disk_field in part.disks]
 
 
 def _where_promoted(constraints: ET.Element, topology: Topology, service: str) -> None:

@@ -9,25 +9,25 @@ from __future__ import annotations
 from xml.etree import ElementTree as ET
 
 from fenceline.guest.seed import Seed
-from fenceline.model.managed import Action, Managed
-from fenceline.model.storage import kinds_in
+from fenceline.model.managed_resources import AgentOperation, ManagedResource
+from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks.pacemaker.elements import add_clone, add_managed, clone_of
 
 NAME = "dlm"
 #: Pacemaker's stack of OCFS2 takes the kernel's DLM; o2cb would bring a heartbeat and a membership of its own.
 OCFS2_STACK = "pcmk"
-_ACTIONS = (Action("monitor", 10, 20, on_fail="fence"), Action("start", 0, 90), Action("stop", 0, 100))
+_ACTIONS = (AgentOperation("monitor", 10, 20, on_fail="fence"), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 100))
 
 
 def add_lock_manager(resources: ET.Element, topology: Topology) -> None:
     """The clone that runs it on every node, with what the storage wants beside it."""
     clone = add_clone(resources, NAME)
-    beside = [one for kind in kinds_in(topology) for one in kind.beside_locks(topology)]
+    beside = [one for kind in storage_kinds_in(topology) for one in kind.lock_manager_resources(topology)]
     parent = ET.SubElement(clone, "group", {"id": f"{NAME}-group"}) if beside else clone
     # without fencing the agent refuses to start; DLM itself then waits for one that never comes
     parameters = {"allow_stonith_disabled": "true"} if topology.fencing.method == "none" else {}
-    add_managed(parent, Managed(NAME, "ocf:pacemaker:controld", _ACTIONS, parameters))
+    add_managed(parent, ManagedResource(NAME, "ocf:pacemaker:controld", _ACTIONS, parameters))
     for one in beside:
         add_managed(parent, one)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from xml.etree import ElementTree as ET
 
-from fenceline.model.managed import Managed
+from fenceline.model.managed_resources import ManagedResource
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 
@@ -40,7 +40,7 @@ def pass_through(operations: ET.Element, resource: str, wanted: Mapping[str, Map
             one.attrib.update(settings)
 
 
-def add_managed(parent: ET.Element, wanted: Managed, identity: str = "") -> None:
+def add_managed(parent: ET.Element, wanted: ManagedResource, identity: str = "") -> None:
     """A primitive for what is ``wanted``, called ``identity`` or as it calls itself."""
     identity = identity or wanted.name
     ocf, provider, kind = wanted.agent.split(":")

@@ -8,7 +8,7 @@ from xml.etree import ElementTree as ET
 
 from fenceline.model.addressing import bmc_address, pdu_address
 from fenceline.model.fencing import BMC_USER, IPMI, SBD, SCSI
-from fenceline.model.storage import reserved_disks, scsi_disks
+from fenceline.model.storage import reserved_disks, scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker import sbd
@@ -34,7 +34,7 @@ def add_devices(resources: ET.Element, constraints: ET.Element, topology: Topolo
         _device(resources, topology, _PILL, "external/sbd",
                 {"sbd_device": sbd.devices(topology), **_of_all(topology, SBD)})
     if SCSI in fencing.devices:
-        disks = ",".join(scsi_disks().device(topology, name) for name in reserved_disks(topology))
+        disks = ",".join(scsi_storage_kind().device(topology, name) for name in reserved_disks(topology))
         device = _device(resources, topology, _KEYS, "fence_scsi", {
             "devices": disks, "pcmk_host_list": " ".join(topology.cluster_nodes), "pcmk_host_check": "static-list",
             "pcmk_reboot_action": "off", **_of_all(topology, SCSI)})

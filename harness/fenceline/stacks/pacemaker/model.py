@@ -53,11 +53,11 @@ class Pacemaker(StackModel):
         "ban", "configuration", "fencing by hand", "fencing switch", "maintenance", "move", "node maintenance",
         "service switch", "standby", "quorum", "restart"})
     manages_resources: ClassVar[bool] = True
-    has_coordinator: ClassVar[bool] = True
+    has_leader: ClassVar[bool] = True
     on_corosync: ClassVar[bool] = True
     heartbeat_kbit: ClassVar[int] = 200
     packets: ClassVar[str] = "totem"
-    own_daemons: ClassVar[Mapping[str, str]] = {
+    known_daemons: ClassVar[Mapping[str, str]] = {
         "corosync": "corosync", "pacemakerd": "pacemakerd", "pacemaker-controld": "pacemaker-contr",
         "pacemaker-based": "pacemaker-based", "pacemaker-fenced": "pacemaker-fence",
         "pacemaker-execd": "pacemaker-execd",
@@ -65,7 +65,7 @@ class Pacemaker(StackModel):
         "pacemaker-attrd": "pacemaker-attrd"}
     remote_daemons: ClassVar[frozenset[str]] = frozenset({"pacemaker-remoted"})
     remote_units: ClassVar[tuple[str, ...]] = ("pacemaker_remote",)
-    own_units: ClassVar[tuple[str, ...]] = ("corosync", "pacemaker")
+    base_units: ClassVar[tuple[str, ...]] = ("corosync", "pacemaker")
     first_process: ClassVar[str] = "pacemakerd"
     log_file: ClassVar[str] = "/var/log/corosync/corosync.log"
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
@@ -122,7 +122,7 @@ class Pacemaker(StackModel):
         return frozenset(ping.services or topology.services)
 
     @property
-    def unpinged_s(self) -> float:
+    def ping_loss_timeout_s(self) -> float:
         # a change counts when it has outlasted the damping; that the node answers again shows with the next look
         ping = self.ping
         return 0.0 if ping is None else max(0.0, ping.dampen - ping.monitor - ping.attempts * ping.timeout)
@@ -140,22 +140,22 @@ class Pacemaker(StackModel):
         return resource_name(service, settings.daemon if is_machine(settings) and part.kind == "vip" else part,
                              settings.group)
 
-    def forgives(self, topology: Topology, service: str) -> bool:
+    def clears_failures(self, topology: Topology, service: str) -> bool:
         settings = topology.services[service]
         told = (settings.meta, self.resource_defaults, *(part.extra.meta for part in settings.group))
         return (self.runs_own_configuration or settings.recovery == "relocate"
                 or any("failure-timeout" in meta for meta in told))
 
     @property
-    def makes_room(self) -> bool:
+    def displaces_services(self) -> bool:
         return self.properties.get("placement-strategy", "default") != "default"
 
     @property
-    def kept_down(self) -> frozenset[str]:
+    def kept_stopped(self) -> frozenset[str]:
         return frozenset(self.down)
 
     @property
-    def patience_s(self) -> float:
+    def member_timeout_s(self) -> float:
         return self.token
 
     @property
@@ -167,11 +167,11 @@ class Pacemaker(StackModel):
         return self.notice_s
 
     def daemons(self, topology: Topology) -> dict[str, str]:
-        return {name: process for name, process in self.own_daemons.items()
+        return {name: process for name, process in self.known_daemons.items()
                 if name not in self.remote_daemons or topology.nodes_with("remote")}
 
     def units(self, topology: Topology) -> tuple[str, ...]:
-        first, *others = self.own_units
+        first, *others = self.base_units
         return (first, *(["corosync-qdevice"] if self.quorum.policy == "qdevice" else []), *others)
 
     def problems(self, topology: Topology) -> list[str]:

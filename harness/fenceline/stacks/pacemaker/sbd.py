@@ -4,7 +4,7 @@ cluster. See sbd(8)."""
 from __future__ import annotations
 
 from fenceline.guest.seed import Seed
-from fenceline.model.storage import scsi_disks
+from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 
 UNIT = "/usr/lib/systemd/system/sbd.service"
@@ -12,7 +12,7 @@ UNIT = "/usr/lib/systemd/system/sbd.service"
 
 def devices(topology: Topology) -> str:
     """The disks of the pills as a member has them, as sbd wants several: separated by semicolons."""
-    return ";".join(scsi_disks().device(topology, lun) for lun in topology.fencing.sbd.luns)
+    return ";".join(scsi_storage_kind().device(topology, lun) for lun in topology.fencing.sbd.luns)
 
 
 # sbd gives up if it is not well within its watchdog's timeout, as on a host that has too much to do
@@ -37,7 +37,7 @@ def seed_member(topology: Topology, node: str, seed: Seed) -> None:
                    "for u in corosync pacemaker; do mkdir -p /etc/systemd/system/$u.service.requires; "
                    f"ln -sfn {UNIT} /etc/systemd/system/$u.service.requires/sbd.service; done"]
     for lun in sbd.luns:
-        disk = scsi_disks().device(topology, lun)
+        disk = scsi_storage_kind().device(topology, lun)
         # a slot of its own takes two seconds to get, which sbd itself has not got
         seed.late += [f"for try in $(seq 100); do sbd -d {disk} dump >/dev/null 2>&1 && break; sleep 0.1; done",
                       f"sbd -d {disk} allocate {node}"]
@@ -50,6 +50,6 @@ def seed_storage(topology: Topology, seed: Seed) -> None:
     """Makes the storage machine of ``seed`` prepare the disks of the pills, once in their life."""
     sbd = topology.fencing.sbd
     for lun in sbd.luns:
-        disk = scsi_disks().backing(topology, lun)
+        disk = scsi_storage_kind().backing(topology, lun)
         seed.setup.append(f"sbd -d {disk} dump >/dev/null 2>&1 || sbd -d {disk} -1 {sbd.watchdog_timeout:.0f} "
                           f"-4 {sbd.message_wait:.0f} create")

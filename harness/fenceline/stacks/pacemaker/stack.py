@@ -13,7 +13,7 @@ from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Session
 from fenceline.model.fencing import SBD
-from fenceline.model.storage import scsi_disks
+from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.pacemaker import crm_mon, dlm, own, sbd
@@ -113,7 +113,7 @@ class PacemakerStack(SessionStack):
         """Makes the node of ``seed`` a remote node, the quorum device's server or the keeper of SBD's disks, if that is
         its role."""
         topology = self.topology
-        if SBD in topology.fencing.devices and node == scsi_disks().host(topology):
+        if SBD in topology.fencing.devices and node == scsi_storage_kind().host(topology):
             sbd.seed_storage(topology, seed)
         if topology.nodes[node].role == "remote":
             seed_remote(topology, self._remote_authkey, seed)

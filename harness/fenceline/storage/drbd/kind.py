@@ -8,12 +8,12 @@ from operator import or_
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.cost import Impact, Link
-from fenceline.model.damage import services_on
+from fenceline.model.impact import Impact, Link
+from fenceline.model.common_impacts import services_on
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
-from fenceline.model.managed import Action, Managed, Promotable
-from fenceline.model.stack import kinds_with
-from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, twice
+from fenceline.model.managed_resources import AgentOperation, ManagedResource, Promotable
+from fenceline.model.stack import stacks_with
+from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, duplicate_problems
 from fenceline.storage.drbd.model import Drbd
 
 if TYPE_CHECKING:
@@ -29,28 +29,28 @@ class DrbdKind(StorageKind):
     name = "drbd"
     order = 30
     section = (tuple[Drbd, ...], ())
-    disk_word, disk_title, listed = "drbd", "a resource", "storage.drbd"
+    disk_field, disk_title, disks_path = "drbd", "a resource", "storage.drbd"
     packets = "drbd"
     is_block = True
     promotes = True
 
     def disks(self, topology: Topology) -> tuple[Disk, ...]:
-        return tuple(Disk(one.name, one.size, one.filesystem) for one in self.said(topology))
+        return tuple(Disk(one.name, one.size, one.filesystem) for one in self.settings(topology))
 
     def network(self, topology: Topology, one: Drbd) -> str:
         """The network that ``one`` replicates through."""
         return one.network or topology.networks_with("storage")[0]
 
     def problems(self, topology: Topology) -> list[str]:
-        resources = self.said(topology)
-        found = twice(self.listed, [one.name for one in resources])
+        resources = self.settings(topology)
+        found = duplicate_problems(self.disks_path, [one.name for one in resources])
         if len(topology.cluster_nodes) != 2:
-            found.append(f"{self.listed}: DRBD 8.4 mirrors between two cluster nodes, there are "
+            found.append(f"{self.disks_path}: DRBD 8.4 mirrors between two cluster nodes, there are "
                          f"{len(topology.cluster_nodes)}")
         if topology.stack.moves_addresses_only:
-            found.append(f"{self.listed}: {topology.stack.kind} promotes nothing")
+            found.append(f"{self.disks_path}: {topology.stack.kind} promotes nothing")
         for index, one in enumerate(resources):
-            found += self._resource(topology, f"{self.listed}.{index}", one)
+            found += self._resource(topology, f"{self.disks_path}.{index}", one)
         return found
 
     def _resource(self, topology: Topology, path: str, one: Drbd) -> list[str]:
@@ -69,7 +69,7 @@ class DrbdKind(StorageKind):
         if one.size < 4 * 2**20:
             found.append(f"{path}.size: {one.size} bytes is too little, take at least 4M")
         if one.fencing != "dont-care" and not topology.stack.manages_resources:
-            found.append(f"{path}.fencing: {one.fencing} asks the stack {kinds_with('manages_resources')}; "
+            found.append(f"{path}.fencing: {one.fencing} asks the stack {stacks_with('manages_resources')}; "
                          f"with {topology.stack.kind} say dont-care")
         if one.fencing == "resource-and-stonith" and topology.fencing.method == "none":
             found.append(f"{path}.fencing: resource-and-stonith waits for a fencing that fencing.method none never "
@@ -81,7 +81,7 @@ class DrbdKind(StorageKind):
         return found
 
     def offers(self, topology: Topology) -> Iterable[str]:
-        for one in self.said(topology):
+        for one in self.settings(topology):
             yield from ("DRBD", f"DRBD resource {one.name}")
             if one.fencing != "dont-care":
                 yield "DRBD fencing"
@@ -91,18 +91,18 @@ class DrbdKind(StorageKind):
         primary that calls the cluster for it waits until its peer is fenced."""
         services = services_on(topology, resource)
         shoots = any(one.name == resource and one.dual_primary and one.fencing == "resource-and-stonith"
-                     for one in self.said(topology))
+                     for one in self.settings(topology))
         return Impact(disturbed=services, victims=frozenset(topology.cluster_nodes if shoots else ()))
 
     def links_lost(self, topology: Topology, links: frozenset[Link]) -> Impact:
         members, cost = set(topology.cluster_nodes), Impact()
-        for one in self.said(topology):
+        for one in self.settings(topology):
             if any(network == self.network(topology, one) and {a, b} <= members for network, a, b in links):
                 cost |= self.replication_lost(topology, one.name)
         return cost
 
     def packets_lost(self, topology: Topology) -> Impact:
-        return reduce(or_, (self.replication_lost(topology, one.name) for one in self.said(topology)), Impact())
+        return reduce(or_, (self.replication_lost(topology, one.name) for one in self.settings(topology)), Impact())
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.drbd.resources import device
@@ -118,27 +118,27 @@ class DrbdKind(StorageKind):
             resources.seed_node(topology, node, seed, secret)
             seed.add("/usr/lib/fenceline/drbdwatch.py", _WATCH.read_text())
 
-    def watched(self, topology: Topology, node: str) -> dict[str, Any]:
+    def agent_settings(self, topology: Topology, node: str) -> dict[str, Any]:
         if node not in topology.cluster_nodes:
             return {}
-        return {"drbd": {one.name: number for number, one in enumerate(self.said(topology))}}
+        return {"drbd": {one.name: number for number, one in enumerate(self.settings(topology))}}
 
-    def up_lines(self, topology: Topology) -> list[str]:
+    def boot_commands(self, topology: Topology) -> list[str]:
         from fenceline.storage.drbd import resources
         return resources.up_lines(topology)
 
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
-        resource = next(one for one in self.said(topology) if one.name == name)
+        resource = next(one for one in self.settings(topology) if one.name == name)
         return Mount(self.device(topology, name), resource.filesystem, part.options)
 
     def promotables(self, topology: Topology) -> tuple[Promotable, ...]:
         """Started on both nodes, promoted on one, or on both of a dual primary."""
-        return tuple(Promotable(one.name, _managed(one), 2 if one.dual_primary else 1) for one in self.said(topology))
+        return tuple(Promotable(one.name, _managed(one), 2 if one.dual_primary else 1) for one in self.settings(topology))
 
-    def unwell(self, cluster: Any) -> list[str]:
+    def health_problems(self, cluster: Any) -> list[str]:
         """Resources that a node does not say to be connected and up to date."""
         found = []
-        for one in self.said(cluster.topology):
+        for one in self.settings(cluster.topology):
             for node in cluster.topology.cluster_nodes:
                 state = cluster.agents.drbd_of(node, one.name)
                 said = state.get("connection", "not known"), state.get("disk", "not known")
@@ -150,19 +150,19 @@ class DrbdKind(StorageKind):
 
     def resync_s(self, cluster: Any) -> float:
         return sum(one.copying_s(1024 * state.get("kib", 0))
-                   for one in self.said(cluster.topology) for node in cluster.topology.cluster_nodes
+                   for one in self.settings(cluster.topology) for node in cluster.topology.cluster_nodes
                    if (state := cluster.agents.drbd_of(node, one.name)).get("replication") == "SyncTarget")
 
 
-def _managed(one: Drbd) -> Managed:
+def _managed(one: Drbd) -> ManagedResource:
     looks = (
         # two of one interval can't be told apart
-        Action("monitor", one.monitor, 20, role="Unpromoted"),
-        Action("monitor", max(0.5, one.monitor - 1), 20, role="Promoted"),
+        AgentOperation("monitor", one.monitor, 20, role="Unpromoted"),
+        AgentOperation("monitor", max(0.5, one.monitor - 1), 20, role="Promoted"),
     ) if one.monitor else ()
-    turns = (Action(name, 0, timeout) for name, timeout in (
+    turns = (AgentOperation(name, 0, timeout) for name, timeout in (
         ("start", 60), ("promote", 60), ("demote", 60), ("stop", 60), ("notify", 60)))
-    return Managed(f"drbd-{one.name}", "ocf:linbit:drbd", (*looks, *turns), {"drbd_resource": one.name})
+    return ManagedResource(f"drbd-{one.name}", "ocf:linbit:drbd", (*looks, *turns), {"drbd_resource": one.name})
 
 
 STORAGE.register(DrbdKind.name, DrbdKind())

@@ -7,15 +7,15 @@ its own, and then writes into the metadata whose they are: ``vgcreate --shared``
 from __future__ import annotations
 
 from fenceline.guest.seed import Seed
-from fenceline.model.managed import Action, Managed
+from fenceline.model.managed_resources import AgentOperation, ManagedResource
 from fenceline.model.topology import Topology
 from fenceline.storage.iscsi.model import Lun
 
 #: What lvmlockd writes there itself: the version of the format, and the cluster's name.
 _LOCK_ARGS = "1.0.0"
 #: The daemon through which LVM takes its locks from the DLM.
-LOCKS = Managed("lvmlockd", "ocf:heartbeat:lvmlockd", (
-    Action("monitor", 10, 20, on_fail="fence"), Action("start", 0, 90), Action("stop", 0, 90)))
+LOCKS = ManagedResource("lvmlockd", "ocf:heartbeat:lvmlockd", (
+    AgentOperation("monitor", 10, 20, on_fail="fence"), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 90)))
 
 
 def group(lun: str) -> str:
@@ -46,10 +46,10 @@ def luns(topology: Topology) -> tuple[Lun, ...]:
     return tuple(lun for lun in topology.storage.iscsi.luns if lun.clustered_lvm) if topology.storage.iscsi else ()
 
 
-def activation(lun: str) -> Managed:
+def activation(lun: str) -> ManagedResource:
     """Activates the logical volume of the LUN ``lun`` on every node that is to mount it."""
-    return Managed("volume", "ocf:heartbeat:LVM-activate", (
-        Action("monitor", 30, 90), Action("start", 0, 90), Action("stop", 0, 90)), {
+    return ManagedResource("volume", "ocf:heartbeat:LVM-activate", (
+        AgentOperation("monitor", 30, 90), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 90)), {
         "vgname": group(lun), "lvname": lun, "vg_access_mode": "lvmlockd", "activation_mode": "shared"})
 
 

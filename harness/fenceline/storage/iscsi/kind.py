@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.cost import Impact
-from fenceline.model.damage import pills_lost, services_of, storage_out
+from fenceline.model.impact import Impact
+from fenceline.model.common_impacts import sbd_disks_lost, services_of, storage_lost
 from fenceline.model.fencing import SCSI
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
-from fenceline.model.managed import Managed
-from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, Wire, host_problems, twice
+from fenceline.model.managed_resources import ManagedResource
+from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, host_problems, duplicate_problems
 from fenceline.storage.iscsi.model import Iscsi, Lun
 
 if TYPE_CHECKING:
@@ -25,25 +25,25 @@ class IscsiKind(StorageKind):
     name = "iscsi"
     order = 10
     section = (Iscsi | None, None)
-    disk_word, disk_title, listed = "lun", "a LUN", "storage.iscsi.luns"
+    disk_field, disk_title, disks_path = "lun", "a LUN", "storage.iscsi.luns"
     host_field, host_title = "target", "the iSCSI target"
     packets = "iscsi"
     is_block = True
     is_scsi = True
 
     def disks(self, topology: Topology) -> tuple[Disk, ...]:
-        iscsi = self.said(topology)
+        iscsi = self.settings(topology)
         return tuple(Disk(lun.name, lun.size, lun.filesystem) for lun in iscsi.luns) if iscsi else ()
 
     def lun(self, topology: Topology, name: str) -> Lun:
         """The LUN ``name``."""
-        return next(lun for lun in self.said(topology).luns if lun.name == name)
+        return next(lun for lun in self.settings(topology).luns if lun.name == name)
 
     def problems(self, topology: Topology) -> list[str]:
-        iscsi, members = self.said(topology), len(topology.cluster_nodes)
-        found = host_problems(topology, self) + twice(self.listed, [lun.name for lun in iscsi.luns])
+        iscsi, members = self.settings(topology), len(topology.cluster_nodes)
+        found = host_problems(topology, self) + duplicate_problems(self.disks_path, [lun.name for lun in iscsi.luns])
         for index, lun in enumerate(iscsi.luns):
-            path = f"{self.listed}.{index}"
+            path = f"{self.disks_path}.{index}"
             if lun.filesystem in CLUSTER_FILESYSTEMS:
                 journals = lun.journals or members
                 if journals < members:
@@ -60,8 +60,8 @@ class IscsiKind(StorageKind):
         return {"iscsi"}
 
     def packets_lost(self, topology: Topology) -> Impact:
-        return (storage_out(topology, services_of(topology, self.host(topology)))
-                | pills_lost(topology, [disk.name for disk in self.disks(topology)]))
+        return (storage_lost(topology, services_of(topology, self.host(topology)))
+                | sbd_disks_lost(topology, [disk.name for disk in self.disks(topology)]))
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.iscsi.target import disk_path
@@ -83,7 +83,7 @@ class IscsiKind(StorageKind):
             clustered_lvm.seed_node(topology, seed)
             target.seed_initiator(topology, node, seed)
 
-    def watched(self, topology: Topology, node: str) -> dict[str, Any]:
+    def agent_settings(self, topology: Topology, node: str) -> dict[str, Any]:
         from fenceline.storage.iscsi import target
         is_wanted = node == self.host(topology) and SCSI in topology.fencing.devices
         return {"keys": target.watched_keys(topology)} if is_wanted else {}
@@ -94,15 +94,15 @@ class IscsiKind(StorageKind):
         return Mount(volume_path(name) if lun.clustered_lvm else self.device(topology, name), lun.filesystem,
                      part.options)
 
-    def activation(self, topology: Topology, name: str) -> Managed | None:
+    def activation(self, topology: Topology, name: str) -> ManagedResource | None:
         from fenceline.storage.iscsi import clustered_lvm
         return clustered_lvm.activation(name) if self.lun(topology, name).clustered_lvm else None
 
-    def beside_locks(self, topology: Topology) -> tuple[Managed, ...]:
+    def lock_manager_resources(self, topology: Topology) -> tuple[ManagedResource, ...]:
         from fenceline.storage.iscsi import clustered_lvm
         return (clustered_lvm.LOCKS,) if clustered_lvm.luns(topology) else ()
 
-    def wire(self, topology: Topology) -> Wire:
+    def wire_protocol(self, topology: Topology) -> WireProtocol:
         from fenceline.storage.iscsi import target, wire
         names = [disk.name for disk in self.disks(topology)]
 
@@ -110,9 +110,9 @@ class IscsiKind(StorageKind):
             if not command.writes:
                 return None
             return names[command.lun] if command.lun < len(names) else f"lun-{command.lun}"
-        return Wire(target.PORT, wire.Stream, written)
+        return WireProtocol(target.PORT, wire.Stream, written)
 
-    def unwell(self, cluster: Any) -> list[str]:
+    def health_problems(self, cluster: Any) -> list[str]:
         """Members that were fenced from a disk, and not let in again."""
         if SCSI not in cluster.topology.fencing.devices:
             return []

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.model.cost import Impact
-from fenceline.model.damage import services_of, storage_out
-from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, Wire, host_problems, twice
+from fenceline.model.impact import Impact
+from fenceline.model.common_impacts import services_of, storage_lost
+from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, host_problems, duplicate_problems
 from fenceline.storage.nfs.model import Nfs
 
 if TYPE_CHECKING:
@@ -22,12 +22,12 @@ class NfsKind(StorageKind):
     name = "nfs"
     order = 20
     section = (Nfs | None, None)
-    disk_word, disk_title, listed = "export", "an export", "storage.nfs.exports"
+    disk_field, disk_title, disks_path = "export", "an export", "storage.nfs.exports"
     host_field, host_title = "server", "the NFS server"
     packets = "nfs"
 
     def disks(self, topology: Topology) -> tuple[Disk, ...]:
-        nfs = self.said(topology)
+        nfs = self.settings(topology)
         return tuple(Disk(export.name, export.size, "ext4") for export in nfs.exports) if nfs else ()
 
     def fstype(self, disk: Disk) -> str | None:
@@ -35,13 +35,13 @@ class NfsKind(StorageKind):
 
     def problems(self, topology: Topology) -> list[str]:
         return (host_problems(topology, self)
-                + twice(self.listed, [export.name for export in self.said(topology).exports]))
+                + duplicate_problems(self.disks_path, [export.name for export in self.settings(topology).exports]))
 
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"nfs"}
 
     def packets_lost(self, topology: Topology) -> Impact:
-        return storage_out(topology, services_of(topology, self.host(topology)))
+        return storage_lost(topology, services_of(topology, self.host(topology)))
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.nfs.server import device
@@ -60,12 +60,12 @@ class NfsKind(StorageKind):
 
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
         from fenceline.storage.nfs.server import mount_options
-        return Mount(self.device(topology, name), "nfs", mount_options(self.said(topology), part.options))
+        return Mount(self.device(topology, name), "nfs", mount_options(self.settings(topology), part.options))
 
-    def wire(self, topology: Topology) -> Wire:
+    def wire_protocol(self, topology: Topology) -> WireProtocol:
         from fenceline.storage.nfs import server, wire
-        exports = server.fsids(self.said(topology))
-        return Wire(server.PORT, wire.Stream, lambda change: exports.get(change.fsid, f"export-{change.fsid}"))
+        exports = server.fsids(self.settings(topology))
+        return WireProtocol(server.PORT, wire.Stream, lambda change: exports.get(change.fsid, f"export-{change.fsid}"))
 
 
 STORAGE.register(NfsKind.name, NfsKind())

@@ -1,5 +1,8 @@
-"""What a kind of cluster software, or of storage, may ask of the topology that it is in: no more than it needs, so that
-a topology can be made of kinds, and a kind look at a topology. ``fenceline.model.shape`` says what each of these is."""
+"""The view of a topology that stack, storage and application plug-ins get.
+
+A topology is built from the plug-ins' models, so they cannot import it. These protocols break that cycle.
+``fenceline.model.topology_fields`` documents the members.
+"""
 
 from __future__ import annotations
 
@@ -7,8 +10,8 @@ from collections.abc import Mapping
 from typing import Any, Protocol
 
 
-class Layout(Protocol):
-    """A topology, seen by one of its kinds."""
+class TopologyView(Protocol):
+    """The members of a topology that a plug-in may use."""
 
     name: str
     nodes: Mapping[str, Any]
@@ -28,8 +31,8 @@ class Layout(Protocol):
     def preferred_nodes(self, service: str) -> tuple[str, ...]: ...
 
 
-class MountedPart(Protocol):
-    """A part of a service that is a file system."""
+class MountedResource(Protocol):
+    """A file system resource of a service."""
 
     mountpoint: str
     options: str

@@ -1,0 +1,306 @@
+"""Impacts that several faults share: the loss of machines, links and disks.
+
+The functions are pure and tolerate unknown names. A fault rejects an unknown name in its own check, with its own
+message.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from fenceline.model.impact import Impact, Link
+from fenceline.model.fencing import SBD, SCSI
+from fenceline.model.storage import StorageKind, storage_kinds_in, storage_kinds
+
+if TYPE_CHECKING:
+    from fenceline.model.topology import Topology
+
+#: Sequential round trips to the disk in a takeover: journal replay, mount and application start.
+TAKEOVER_TRIPS = 100
+#: CPU seconds that a takeover needs on a machine at normal speed (benchmarks/work.py).
+TAKEOVER_WORK_S = 0.2
+#: A node that is slowed down by this factor may miss heartbeats.
+STARVATION_FACTOR = 20.0
+#: Round trips and timeout in seconds of a file system monitor that writes (OCF_CHECK_LEVEL 20). A stop has twice as
+#: much of both. Measured: nothing fails at a disk latency of 3 s, the stop fails at 3.5 s, and the monitor at 5 s.
+MONITOR_TRIPS, MONITOR_TIMEOUT_S = 6, 20.0
+#: A pause of this fraction of the member timeout can already exceed it, because the last heartbeat precedes the pause.
+MEMBER_TIMEOUT_FRACTION = 0.8
+#: IPMI commands per fencing action. fence_ipmilan queries the power, switches it off, and queries until it is off. For
+#: a reboot it also switches it on and queries again. The cluster waits for all of them. Counted at the virtual BMCs.
+FENCING_COMMANDS = {"off": 3, "reboot": 5}
+
+
+def heartbeat_networks(topology: Topology) -> tuple[str, ...]:
+    """Return the networks that carry the members' heartbeats."""
+    return topology.stack.heartbeat_networks(topology)
+
+
+def member_timeout_s(topology: Topology) -> float:
+    """Return the seconds that a member may be silent before the others declare it dead."""
+    return topology.stack.member_timeout_s
+
+
+def services_of(topology: Topology, host: str) -> frozenset[str]:
+    """Return the services whose file system is on the storage host ``host``."""
+    return frozenset(name for name in topology.services if topology.storage_host(name) == host)
+
+
+def _kinds_on(topology: Topology, host: str) -> list[StorageKind]:
+    return [kind for kind in storage_kinds_in(topology) if kind.host(topology) == host]
+
+
+def services_on(topology: Topology, disk: str) -> frozenset[str]:
+    """Return the services whose file system is on the shared block device ``disk``."""
+    disk_fields = [kind.disk_field for kind in storage_kinds() if kind.is_block]
+    return frozenset(name for name, service in topology.services.items()
+                     if any(disk == filesystem.disks.get(field) for filesystem in service.filesystems for field in disk_fields))
+
+
+def eligible_nodes(topology: Topology, services: Iterable[str]) -> frozenset[str]:
+    """Return the nodes that may run any of ``services``."""
+    return frozenset(node for service in services for node in topology.preferred_nodes(service))
+
+
+# -- machines ----------------------------------------------------------------------------------------------
+
+
+def machine_lost(topology: Topology, node: str) -> Impact:
+    """Return the impact of ``node`` being off, hung or unreachable.
+
+    A node that has mounted a file system of a lost storage host may fail to stop it, and be fenced for that.
+    """
+    if node not in topology.nodes:
+        return Impact()
+    impact = Impact(lost=frozenset({node}), quorum_device=node == topology.stack.quorum.device,
+                victims=eligible_nodes(topology, services_of(topology, node)))
+    if any(kind.is_scsi for kind in _kinds_on(topology, node)) and topology.fencing.is_in_every_level(SCSI):
+        # a key cannot be preempted on a disk that is gone
+        impact |= Impact(unfenceable=frozenset(topology.service_nodes))
+    return impact | sbd_disks_lost(topology, [disk.name for kind in _kinds_on(topology, node) if kind.is_scsi
+                                        for disk in kind.disks(topology)])
+
+
+def machine_left(topology: Topology, node: str) -> Impact:
+    """Return the impact of a clean stop of ``node`` or of its cluster software."""
+    return Impact(left=frozenset({node})) if node in topology.service_nodes else machine_lost(topology, node)
+
+
+def node_starved(topology: Topology, node: str) -> Impact:
+    """Return the impact of ``node`` getting no CPU time for a while.
+
+    A node that runs services may be fenced or may carry on. The service is required in both cases.
+    """
+    if node not in topology.service_nodes:
+        return machine_lost(topology, node)
+    return Impact(victims=frozenset({node}), restless=node in topology.cluster_nodes)
+
+
+def node_slowed(topology: Topology, node: str, factor: float) -> Impact:
+    """Return the impact of all work on ``node`` taking ``factor`` times as long.
+
+    Failovers take longer. A node that is so slow that it misses heartbeats may be fenced.
+    """
+    impact = Impact(slower_s=round(TAKEOVER_WORK_S * (factor - 1), 3))
+    return impact | node_starved(topology, node) if factor >= STARVATION_FACTOR else impact
+
+
+def may_be_fenced(topology: Topology, node: str) -> Impact:
+    """Return the impact of a problem for which ``node`` may be fenced. It is empty if the machine has no fencing."""
+    return Impact(victims=frozenset({node}) & frozenset(topology.service_nodes))
+
+
+def node_exhausted(topology: Topology, node: str) -> Impact:
+    """Return the impact of ``node`` running out of a basic resource: it may be fenced, and is ineligible meanwhile."""
+    return may_be_fenced(topology, node) | Impact(unfit_for=frozenset(
+        (name, node) for name in topology.services if node in topology.preferred_nodes(name)))
+
+
+def daemon_failed(topology: Topology, node: str, daemon: str) -> Impact:
+    """Return the impact of a dead or hung daemon of the cluster software.
+
+    The node is fenced or the daemon is restarted. Without fencing neither happens, so the node is lost.
+    """
+    if daemon in topology.stack.optional_daemons:
+        return Impact()
+    if daemon in topology.stack.serving_daemons:
+        return Impact(unfit=frozenset({node}))
+    return machine_lost(topology, node) if topology.fencing.method == "none" else may_be_fenced(topology, node)
+
+
+def node_paused(topology: Topology, node: str, seconds: float) -> Impact:
+    """Return the impact of pausing ``node`` for ``seconds``.
+
+    The machine's own events show when it is paused. It may be fenced only if the pause comes close to the member
+    timeout.
+    """
+    return may_be_fenced(topology, node) if seconds >= MEMBER_TIMEOUT_FRACTION * member_timeout_s(topology) else Impact()
+
+
+def manual_changes(topology: Topology) -> Impact:
+    """Return the impact of changes from outside Fenceline, which may repeatedly stop or move services and fence nodes.
+    """
+    services, nodes = frozenset(topology.services), frozenset(topology.service_nodes)
+    return Impact(stopped=services, disturbed=services, unmanaged=services, victims=nodes, restless=True)
+
+
+# -- networks ----------------------------------------------------------------------------------------------
+
+
+def links_of(topology: Topology, network: str, node: str | None = None) -> frozenset[Link]:
+    """Return all links of ``network`` in both directions, or only those of ``node``."""
+    connected = [name for name in topology.nodes if network in topology.networks_of(name)]
+    return frozenset((network, sender, receiver) for sender in connected for receiver in connected
+                     if sender != receiver and node in (None, sender, receiver))
+
+
+def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
+    """Return the impact of ``links`` delivering nothing. The harness's own clients do not use these links."""
+    members = set(topology.cluster_nodes)
+    device = topology.stack.quorum.device
+    beats, management = heartbeat_networks(topology), topology.networks_with("management")
+    impact = Impact(unheard=frozenset(
+        (network, sender, receiver) for network, sender, receiver in links
+        if (network in beats and {sender, receiver} <= members)
+        or (network in management and device in (sender, receiver) and {sender, receiver} & members)))
+    for kind in storage_kinds_in(topology):
+        impact |= kind.links_lost(topology, frozenset(links))
+    for host in topology.nodes_with("storage"):
+        impact |= _storage_host_unreachable(topology, host, _unreachable_peers(host, topology.networks_with("storage")[:1], links))
+    for node in topology.nodes_with("remote"):
+        # a member holds the connection to a remote node, over the first heartbeat network
+        lost = _unreachable_peers(node, topology.networks_with("heartbeat")[:1], links) & members
+        impact |= (Impact(victims=frozenset({node}), unfit=frozenset({node})) if lost == members else
+                 Impact(victims=frozenset({node} if lost else ()), unreached=frozenset((member, node) for member in lost)))
+    for name, service in topology.services.items():
+        real_servers = set(service.real_servers)
+        impact |= Impact(unfit_for=frozenset(
+            (name, node) for node in topology.service_nodes
+            if real_servers and real_servers <= _unreachable_peers(node, topology.networks_with("service"), links)))
+    return impact
+
+
+def _unreachable_peers(node: str, networks: Collection[str], links: Collection[Link]) -> frozenset[str]:
+    """Return the machines that ``node`` cannot talk to over ``networks``. Loss in one direction is enough."""
+    return frozenset(sender if receiver == node else receiver for network, sender, receiver in links
+                     if network in networks and node in (sender, receiver))
+
+
+def fence_device_failed(topology: Topology, node: str, device: str) -> Impact:
+    """Return the impact of the fence ``device`` (ipmi, sbd or a PDU) not working for ``node``.
+
+    If there are further fencing levels, fencing takes longer by the timeout of each level that has the device.
+    """
+    levels = topology.fencing.levels_of(node) if node in topology.service_nodes else ()
+    if all(device in level for level in levels):
+        return Impact(unfenceable=frozenset({node}))
+    if not any(device in level for level in levels):
+        return Impact()
+    delay_s = topology.fencing.timeout * sum(device in level for level in levels[:-1])
+    return Impact(devices_out=frozenset({(node, device)})) | (fencing_slower([node], delay_s) if delay_s else Impact())
+
+
+def _storage_host_unreachable(topology: Topology, host: str, machines: frozenset[str]) -> Impact:
+    """Return the impact of ``machines`` being unable to reach the storage host ``host``."""
+    nodes = machines & frozenset(topology.service_nodes)
+    if nodes and nodes >= eligible_nodes(topology, topology.services):
+        return replace(machine_lost(topology, host), lost=frozenset(), unfit=frozenset({host}))
+    return path_lost(topology, host, nodes)
+
+
+def path_lost(topology: Topology, host: str, nodes: frozenset[str]) -> Impact:
+    """Return the impact of ``nodes``, but not all nodes, losing their path to the storage host ``host``."""
+    services = services_of(topology, host)
+    impact = Impact(unfit_for=frozenset((service, node) for service in services for node in nodes),
+                victims=nodes & eligible_nodes(topology, services))
+    if not any(kind.is_scsi for kind in _kinds_on(topology, host)):
+        return impact
+    if topology.fencing.is_in_every_level(SCSI):
+        impact |= Impact(disarmed=nodes)
+    if SBD in topology.fencing.devices and topology.fencing.sbd.luns:
+        # such a node can neither read nor write poison pills
+        impact |= Impact(victims=nodes, disarmed=nodes if topology.fencing.is_in_every_level(SBD) else frozenset())
+    return impact
+
+
+def cables_cut(topology: Topology, node: str, networks: Iterable[str]) -> Impact:
+    """Return the impact of cutting the cables of ``node`` in ``networks``."""
+    if node not in topology.nodes:
+        return Impact()
+    cut = [name for name in networks if name in topology.networks_of(node)]
+    return (links_lost(topology, frozenset().union(*(links_of(topology, name, node) for name in cut)))
+            | external_access_lost(topology, node, cut))
+
+
+def external_access_lost(topology: Topology, node: str, cut: Collection[str]) -> Impact:
+    """Return the impact of ``node`` losing its clients and fence devices in the networks ``cut``."""
+    roles = {topology.networks[name].role for name in cut}
+    if node in topology.service_nodes:
+        return Impact(unfit=frozenset({node} if "service" in roles else ()),
+                    disarmed=frozenset({node} if "management" in roles and topology.fencing.needs_network else ()))
+    if topology.nodes[node].role in ("real-server", "client") and "service" in roles:
+        return Impact(unfit=frozenset({node}))
+    return Impact()
+
+
+def property_set(topology: Topology, key: str | None, value: str | None) -> Impact:
+    """Return the impact of setting a cluster property. Only maintenance mode and disabled fencing have one."""
+    if (key, value) == ("maintenance-mode", "true"):
+        return Impact(unmanaged=frozenset(topology.services))
+    if (key, value) == ("stonith-enabled", "false"):
+        # Pacemaker then treats every lost node as fenced, but a lock manager still waits for real fencing
+        nodes = frozenset(topology.service_nodes)
+        return Impact(unfenceable=nodes) if topology.cluster_mountpoints else Impact(said_off=nodes)
+    return Impact()
+
+
+# -- storage and fencing -----------------------------------------------------------------------------------
+
+
+def session_lost(topology: Topology, kind: StorageKind, node: str) -> Impact:
+    """Return the impact of ``node`` losing its session with the host of the storage ``kind``."""
+    host = kind.host(topology)
+    return path_lost(topology, host, frozenset({node})) if host else Impact()
+
+
+def disk_delayed(topology: Topology, services: frozenset[str], seconds: float) -> Impact:
+    """Return the impact of adding ``seconds`` to each round trip to the disk of ``services``.
+
+    If a monitor then times out, the service counts as failed, and its node may be fenced for failing to stop it.
+    """
+    monitors_fail = MONITOR_TRIPS * seconds >= MONITOR_TIMEOUT_S
+    return Impact(slower_s=round(TAKEOVER_TRIPS * seconds, 3) if services else 0.0,
+                disturbed=services if monitors_fail else frozenset(),
+                victims=eligible_nodes(topology, services) if monitors_fail else frozenset())
+
+
+def storage_lost(topology: Topology, services: frozenset[str]) -> Impact:
+    """Return the impact of all nodes losing the disk or export of ``services``. A stop may fail where it is mounted."""
+    return Impact(stopped=services, victims=eligible_nodes(topology, services))
+
+
+def sbd_disks_lost(topology: Topology, luns: Collection[str]) -> Impact:
+    """Return the impact on SBD of all nodes losing ``luns``.
+
+    Without a majority of its disks, SBD cannot fence by poison pill, and nodes may reset themselves.
+    """
+    sbd = topology.fencing.sbd
+    if SBD not in topology.fencing.devices or not sbd.luns:
+        return Impact()
+    gone = frozenset(luns) & frozenset(sbd.luns)
+    if 2 * len(gone) <= len(sbd.luns):
+        return Impact(pills=gone)
+    is_required, nodes = topology.fencing.is_in_every_level(SBD), frozenset(topology.service_nodes)
+    return Impact(unfenceable=nodes if is_required else frozenset(), victims=nodes)
+
+
+def fence_device_delayed(topology: Topology, node: str, seconds: float) -> Impact:
+    """Return the impact of the fence device of ``node`` delaying each command by ``seconds``."""
+    return fencing_slower([node], FENCING_COMMANDS[topology.fencing.action] * seconds)
+
+
+def fencing_slower(nodes: Iterable[str], seconds: float) -> Impact:
+    """Return the impact of the fencing of each of ``nodes`` taking ``seconds`` longer."""
+    return Impact(fencing_slower=frozenset((node, round(seconds, 3)) for node in nodes))

@@ -1,0 +1,133 @@
+"""The impact of a fault: what the cluster lacks while the fault is active.
+
+Each fault declares its impact, and the ``fault.begin`` event carries it. The judge knows nothing else about a fault:
+the impact alone decides what is required of the cluster, which nodes may be fenced and which services may be
+interrupted. An impact justifies exemptions only for what it names.
+
+The field names of ``Impact`` are keys in the event log, so they must not change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, fields
+from typing import Any
+
+#: (network, sender, receiver): one direction of the path between two machines.
+Link = tuple[str, str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Impact:
+    """What a fault takes from the cluster. Nodes, services and networks have their names from the topology.
+
+    A ``lost`` node may be fenced even if it is not in ``victims``. A node that has ``left`` cleanly may not. A service
+    may be interrupted once if its node is in ``lost``, ``left``, ``unfit`` or ``victims``, even if the service is not
+    in ``disturbed``.
+    """
+
+    #: Nodes that neither vote nor run services, and other machines (storage host, real server, client) that are down.
+    lost: frozenset[str] = frozenset()
+    #: Nodes that left the cluster cleanly. They neither vote nor run services, and there is no reason to fence them.
+    left: frozenset[str] = frozenset()
+    #: Ineligible nodes, which vote but cannot run services, and other machines that are up but unreachable.
+    unfit: frozenset[str] = frozenset()
+    #: (service, node) for each node that is ineligible for one service.
+    unfit_for: frozenset[tuple[str, str]] = frozenset()
+    #: Nodes that cannot be fenced.
+    unfenceable: frozenset[str] = frozenset()
+    #: (node, device) for each fence device that does not work. A node with another fencing level can still be fenced.
+    devices_out: frozenset[tuple[str, str]] = frozenset()
+    #: SBD disks that all nodes have lost, while a majority of the disks remains. The judge combines all active faults
+    #: to see whether the majority is lost.
+    pills: frozenset[str] = frozenset()
+    #: Nodes that cannot fence others, because they reach no fence device.
+    disarmed: frozenset[str] = frozenset()
+    #: Nodes that may be fenced although they are not lost, for example because a daemon died or a stop failed.
+    victims: frozenset[str] = frozenset()
+    #: Nodes that the cluster treats as fenced, whether or not they are off. This happens when an administrator confirms
+    #: the fencing by hand, when a node is lost while fencing is disabled, or after the node's resource manager was
+    #: stopped cleanly.
+    said_off: frozenset[str] = frozenset()
+    #: (member, remote node) for each member that cannot reach a remote node which other members still reach. The remote
+    #: node is in ``victims``, because such a member may hold its connection. If none does, the judge removes it from
+    #: there.
+    unreached: frozenset[tuple[str, str]] = frozenset()
+    #: Links that deliver nothing: between members on heartbeat networks, and to or from the quorum device. The judge
+    #: combines all active faults to find the members that hear each other on no network.
+    unheard: frozenset[Link] = frozenset()
+    #: Links between members with so much loss or delay that a member is sometimes declared dead. If two members have no
+    #: better link, either may be fenced.
+    unsteady: frozenset[Link] = frozenset()
+    #: The expected number of such membership losses per minute, or 0 if unknown.
+    apart_a_minute: float = 0.0
+    #: Whether the quorum device's votes are unavailable.
+    quorum_device: bool = False
+    #: A wrong number of expected votes, or 0 if the topology's number applies.
+    votes: int = 0
+    #: Services that no node can run or no client can reach: all nodes have lost the disk, export or address.
+    stopped: frozenset[str] = frozenset()
+    #: Unmanaged services. The cluster need not recover them.
+    unmanaged: frozenset[str] = frozenset()
+    #: (service, node) for each service that is unmanaged on one node.
+    unmanaged_on: frozenset[tuple[str, str]] = frozenset()
+    #: Services that may be interrupted or moved once, although no node is down.
+    disturbed: frozenset[str] = frozenset()
+    #: Whether the membership may change repeatedly although no link is ``unsteady``: links lose most but not all
+    #: packets, or a node is starved of CPU.
+    restless: bool = False
+    #: Extra seconds that a failover may take.
+    slower_s: float = 0.0
+    #: (node, seconds): extra time that fencing the node takes. It applies only to failovers in which that node is
+    #: fenced.
+    fencing_slower: frozenset[tuple[str, float]] = frozenset()
+
+    @property
+    def is_transient(self) -> bool:
+        """Whether the impact ends with the injection: at most, a node is fenced or a service is interrupted."""
+        return self == Impact(victims=self.victims, said_off=self.said_off, unreached=self.unreached,
+                            disturbed=self.disturbed, slower_s=self.slower_s,
+                            fencing_slower=self.fencing_slower)
+
+    @property
+    def affects_only_fencing(self) -> bool:
+        """Whether the impact is not empty and only hinders fencing, so that running services do not notice it."""
+        return self != Impact() and self == Impact(unfenceable=self.unfenceable, devices_out=self.devices_out,
+                                               disarmed=self.disarmed, fencing_slower=self.fencing_slower)
+
+    def __or__(self, other: Impact) -> Impact:
+        """Combine two impacts. Sets are united, numbers add up, and the larger ``votes`` wins."""
+        return Impact(**{field.name: _combine(field.name, getattr(self, field.name), getattr(other, field.name))
+                       for field in fields(Impact)})
+
+    def as_dict(self) -> dict[str, Any]:
+        """Return the impact as ``fault.begin`` carries it: sets become sorted lists, and empty fields are omitted."""
+        data: dict[str, Any] = {}
+        for field in fields(self):
+            value = getattr(self, field.name)
+            if value:
+                data[field.name] = ([list(item) if isinstance(item, tuple) else item for item in sorted(value)]
+                                  if isinstance(value, frozenset) else value)
+        return data
+
+    @staticmethod
+    def from_dict(data: Mapping[str, Any]) -> Impact:
+        """Return the impact that ``as_dict`` serialised.
+
+        Raises:
+            ValueError: If ``data`` has an unknown key.
+        """
+        unknown = sorted(set(data) - {field.name for field in fields(Impact)})
+        if unknown:
+            raise ValueError(f"an impact has no field {', '.join(unknown)}")
+        return Impact(**{name: _frozen(value) if isinstance(value, Iterable) else value for name, value in data.items()})
+
+
+def _combine(name: str, first: Any, second: Any) -> Any:
+    if name == "votes":
+        return max(first, second)
+    return first | second if isinstance(first, frozenset | bool) else first + second
+
+
+def _frozen(items: Iterable[Any]) -> frozenset[Any]:
+    return frozenset(tuple(item) if isinstance(item, list | tuple) else item for item in items)
