@@ -1,16 +1,16 @@
-"""How long the work of agents usually takes, how seldom some are looked after, and which of them do the same work."""
+"""Facts about common resource agents: typical start times, advised monitor intervals, and what kind of work they do."""
 
 from __future__ import annotations
 
 import re
 
-#: How often (s) the metadata of an agent advises to look, where that is seldom.
+#: The monitor interval that an agent's metadata advises, for agents where it is long.
 LONG_MONITOR_INTERVALS_S: dict[str, float] = {"ocf:heartbeat:LVM-activate": 30, "ocf:heartbeat:lvmlockd": 30,
                             "ocf:heartbeat:nfsnotify": 30, "ocf:heartbeat:iscsi": 120,
-                            # their guides' own examples: what they hold is watched by what is on it
+                            # From the examples in their guides: the resources on top of them are monitored more often.
                             "ocf:pacemaker:controld": 60, "ocf:heartbeat:clvm": 60, "ocf:linbit:drbd": 60,
                             "ocf:heartbeat:Filesystem": 200, "ocf:suse:SAPHanaFilesystem": 120}
-#: What a start usually takes (s), for the failover budget: assumed where nobody says it; see adoption.md.
+#: Typical start times. The failover budget assumes them, and adoption.md says so.
 START_TIMES_S: dict[str, float] = {
     "ocf:heartbeat:IPaddr2": 1, "ocf:heartbeat:IPaddr": 1, "ocf:heartbeat:Filesystem": 3,
     "ocf:heartbeat:LVM-activate": 2, "ocf:heartbeat:LVM": 2, "ocf:heartbeat:iscsi": 3, "ocf:heartbeat:apache": 2,
@@ -24,29 +24,29 @@ START_TIMES_S: dict[str, float] = {
     "ocf:heartbeat:azure-lb": 1, "ocf:heartbeat:IPsrcaddr": 1, "ocf:pacemaker:controld": 2, "ocf:heartbeat:lvmlockd": 2,
     "ocf:pacemaker:booth-site": 2,
 }
-#: What a server takes (s), at least, until its kernel runs: a machine that is back within seconds of its fencing gets
-#: its services again before another one has them, as no server does.
+#: The shortest realistic time from power-on until a server's kernel runs. A virtual machine that is back within seconds
+#: of being fenced would get its services back before another node took them, which no real server does.
 BOOT_TIME_S = 30.0
-#: And how long it runs on (s) after its BMC was told to switch it off: two nodes that shoot each other both die.
+#: How long a server keeps running after its BMC accepts a power-off. It lets both nodes of a fence race die.
 POWER_OFF_DELAY_S = 1.0
-#: Of anything else (s).
+#: For agents that are not in ``START_TIMES_S``.
 DEFAULT_START_TIME_S = 8.0
-#: Agents of virtual machines: each has an address of its own.
+#: Agents of virtual machines and containers. Each guest has its own address.
 GUEST_AGENTS = ("VirtualDomain", "Xen", "lxc")
-#: How long (s) a stand-in of these takes to start, or to be promoted, where another one takes 1 s: their stand-ins are
-#: quicker than they are, so that a scenario does not wait for nothing; see ``START_TIMES_S``.
+#: How long the stub for one of these agents takes to start or be promoted; other stubs take 1 s. A stub may be faster
+#: than the real agent (``START_TIMES_S``), so that scenarios do not wait needlessly.
 STUB_START_TIMES_S = {"SAPHana": 20.0, "SAPHanaController": 20.0, "VirtualDomain": 5.0}
-#: Agents whose work is on the node itself, so that what needs it must be on the same node, after it.
+#: Agents that provide storage on the local node. Their users must run on the same node, and start after them.
 STORAGE_AGENTS = ("Filesystem", "LVM", "LVM-activate", "iscsi", "drbd", "ZFS", "mdraid", "controld", "lvmlockd", "clvm",
            "o2cb", "dlm")
-#: Web servers and proxies: clients ask them, at some address.
+#: Web servers and proxies. Clients need an address to reach them.
 WEB_SERVER = re.compile(r"nginx|apache2?$|httpd|haproxy|lighttpd")
-#: Agents of addresses that move.
+#: Agents of floating IP addresses.
 ADDRESS_AGENTS = ("IPaddr2", "IPaddr")
 LOCK_MANAGER_AGENTS = ("controld", "o2cb", "lvmlockd", "clvm")
 CLUSTER_FILESYSTEMS = ("gfs2", "ocfs2")
 
 
 def typical_start_s(agent: str) -> float:
-    """How long a start of ``agent`` usually takes (s)."""
+    """Return how long ``agent`` typically takes to start."""
     return START_TIMES_S.get(agent, DEFAULT_START_TIME_S)

@@ -1,7 +1,7 @@
-"""What agents of ClusterLabs' resource-agents may be told, by their metadata (4.1 to 4.16): names alone."""
+"""The parameter names of the agents in ClusterLabs' resource-agents, from their metadata (versions 4.1 to 4.16)."""
 
-#: {an agent: its parameters}
-PARAMETERS = {name: words.split() for name, words in {
+#: Parameter names by agent type.
+PARAMETERS = {name: parameters.split() for name, parameters in {
     "pgsql": """
         archive_cleanup_command check_wal_receiver config crm_attr_timeout ctl_opt external_standby_node_list
         logfile master_ip monitor_password monitor_sql monitor_user node_list pgctl pgdata pgdb pgdba pghost
@@ -144,7 +144,7 @@ PARAMETERS = {name: words.split() for name, words in {
     "syslog-ng": """
         configfile control_file kill_term_timeout persist_file pidfile qdisk_dir start_opts syslog_ng_binary
         syslog_ng_ctl""",
-    # their vendors' own
+    # Agents that their vendors ship.
     **dict.fromkeys(("SAPHana", "SAPHanaController", "SAPHanaTopology"), """
         AUTOMATED_REGISTER DIR_EXECUTABLE DIR_PROFILE DUPLICATE_PRIMARY_TIMEOUT HANA_CALL_TIMEOUT INSTANCE_PROFILE
         InstanceNumber PREFER_SITE_TAKEOVER SAPHanaFilter SID"""),

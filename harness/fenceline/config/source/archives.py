@@ -1,5 +1,7 @@
-"""What is at a path that somebody hands over: a file, a compressed one, all of a folder or an archive, what a report of
-SUSE's supportconfig has in one text. Nothing is unpacked onto the disk."""
+"""Reading of input paths: plain and compressed files, folders, archives, and SUSE supportconfig reports.
+
+Nothing is unpacked to disk.
+"""
 
 from __future__ import annotations
 
@@ -25,16 +27,16 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.masking import one_line
 from fenceline.core.paths import UnsafePathError, confined
 
-#: What of a report is of the cluster; the rest is logs and the like.
+#: The cluster's configuration files in a support report. The rest of a report is mostly logs.
 _CLUSTER_FILE = re.compile(r"(^|/)(cib\.xml|corosync\.conf|cluster\.conf|keepalived\.conf|ha\.cf|haresources|authkeys|"
                           r"drbd\.conf|drbd\.d/[^/]+\.(res|conf)|booth/[^/]+\.conf|sbd(\.txt)?|crm_configure_show|pcs_config|"
                           r"ha\.txt|drbd\.txt)$")
-#: What stands in a sosreport, a crm report, what supportconfig made.
+#: Names that identify a sosreport, a crm report or a supportconfig archive.
 _REPORT_MARKERS = ("sos_commands", "analysis.txt", "sysinfo.txt", "basic-environment.txt")
-#: supportconfig's line before each part, and what is below it: the path of a file, or a command.
+#: The header of a section in a supportconfig file. Its second line is a file's path or a command.
 _SUPPORTCONFIG_HEADER = re.compile(r"^#==\[ [\w -]+ \]=+#\n#\s*(.*)\n", re.MULTILINE)
 _COMMAND_OUTPUT_NAMES = {r"cibadmin -Q": "cib.xml", r"crm configure show": "crm.txt", r"sbd .*dump": "sbd-dump.txt"}
-#: What somebody pasted into one text: the blocks of corosync.conf, and what tells the resources.
+#: For recognising a corosync.conf and resource definitions that were pasted into one text.
 _COROSYNC_BLOCK = re.compile(r"^(totem|nodelist|quorum|logging|service|aisexec)\s*\{.*?^\}", re.MULTILINE | re.DOTALL)
 _RESOURCE_STATEMENT = re.compile(r"^\s*(primitive|group|property|pcs (resource|property))\s", re.MULTILINE)
 _XML_DOCUMENT = re.compile(r"^<(\?xml|cib|cluster)\b.*</(cib|cluster)>", re.MULTILINE | re.DOTALL)
@@ -52,12 +54,16 @@ _COMPRESSED = ((b"BZh", bz2.open), (b"\x1f\x8b", gzip.open), (b"\xfd7zXZ\0", lzm
 class NoText(Source):
     """An entry that is not read, such as a picture or a link; ``text`` is empty, and ``why`` is the reason."""
 
-    why: str = "a file that is no text"
+    why: str = "not a text file"
 
 
 @dataclass(frozen=True, slots=True)
 class _Member:
-    """An entry of a folder or an archive. ``path`` is relative to that; ``content`` opens it, or says why not."""
+    """An entry of a folder or an archive.
+
+    ``path`` is relative to the folder or archive. ``content`` is a function that opens the entry, or the reason why it
+    is not read.
+    """
 
     name: str
     path: PurePosixPath
@@ -65,7 +71,7 @@ class _Member:
 
     @property
     def is_hidden(self) -> bool:
-        """Whether it is a tool's own, as all that is in ``.git``."""
+        """Whether the entry is a tool's metadata, such as the contents of ``.git``."""
         return any(part == "__MACOSX" or (part.startswith(".") and part != "..") for part in self.path.parts)
 
 
@@ -79,7 +85,8 @@ def read_sources(paths: Sequence[str]) -> list[Source]:
     reader = _Reader()
     folders = [Path(path).parent for path in paths]
     for path in map(Path, paths):
-        if folders.count(path.parent) > 1 and path.is_symlink():  # the shell may have made the name: customer/*
+        # The name may come from a shell pattern such as customer/*.
+        if folders.count(path.parent) > 1 and path.is_symlink():
             confined(path.parent, path.name)
     return [source for path in paths for source in reader.read(path)]
 
@@ -131,12 +138,12 @@ class _Reader:
                 file.seek(0)
                 if is_packed:
                     return list(self._read_archive(path, file, 1))
-                found = list(self._decode(path, file.read(MAX_FILE_BYTES + 1)))
+                sources = list(self._decode(path, file.read(MAX_FILE_BYTES + 1)))
         except OSError as error:
             raise FencelineError(f"{error.filename or path}: {error.strerror}") from error
-        if not found:
-            raise FencelineError(f"{path}: supportconfig wrote it, and no file of a cluster is in it: give its ha.txt")
-        return found
+        if not sources:
+            raise FencelineError(f"{path}: this supportconfig file has no cluster configuration: give its ha.txt")
+        return sources
 
     def _folder_members(self, folder: Path) -> Iterator[_Member]:
         paths = []
@@ -178,18 +185,18 @@ class _Reader:
             yield from self._read_members(list(self._tar_members(name, tar)), depth)
         except (OSError, tarfile.TarError, EOFError, zipfile.BadZipFile, lzma.LZMAError, zlib.error, RuntimeError,
                 ValueError) as error:
-            raise FencelineError(f"{name}: the archive can't be read: {error}") from error
+            raise FencelineError(f"{name}: the archive cannot be read: {error}") from error
 
     def _tar_members(self, name: str, tar: tarfile.TarFile) -> Iterator[_Member]:
         for entry in tar:
             self._entries.spend(1, name)
             if not entry.isdir():
-                why = _LINK if entry.issym() or entry.islnk() else _SPECIAL
+                reason = _LINK if entry.issym() or entry.islnk() else _SPECIAL
                 yield _Member(entry.name, PurePosixPath(entry.name),
-                              partial(tar.extractfile, entry) if entry.isfile() else why)
+                              partial(tar.extractfile, entry) if entry.isfile() else reason)
 
     def _read_members(self, members: Sequence[_Member], depth: int) -> Iterator[Source]:
-        """The texts of ``members``: of a report those of the cluster, else all."""
+        """Yield the texts of ``members``. From a support report, yield only the cluster's configuration files."""
         is_report = any(set(_REPORT_MARKERS) & set(PurePosixPath(member.name).parts) for member in members)
         for member in members:
             if member.is_hidden or (is_report and not _CLUSTER_FILE.search(member.name)):
@@ -242,27 +249,26 @@ def _is_packed(name: str, head: bytes) -> bool:
 
 
 def _split_source(source: Source) -> Iterator[Source]:
-    """``source``, or what of a cluster is in it: where supportconfig wrote it, or somebody all into one text."""
-    found = list(_SUPPORTCONFIG_HEADER.finditer(source.text))
-    if not found:
+    """Yield ``source``, or the separate files in it if it is a supportconfig file or several files pasted together."""
+    headers = list(_SUPPORTCONFIG_HEADER.finditer(source.text))
+    if not headers:
         yield from _split_pasted_text(replace(source, text=_strip_quoting(source.text)))
         return
-    told: dict[str, str] = {}
-    for match, following in zip(found, [*found[1:], None], strict=True):
+    texts: dict[str, str] = {}
+    for match, following in zip(headers, [*headers[1:], None], strict=True):
         name = match[1].strip() if _CLUSTER_FILE.search(match[1].strip()) else next(
-            (name for words, name in _COMMAND_OUTPUT_NAMES.items() if re.search(words, match[1])), "")
+            (name for pattern, name in _COMMAND_OUTPUT_NAMES.items() if re.search(pattern, match[1])), "")
         text = source.text[match.end():following.start() if following else len(source.text)]
         if name and text.strip():
-            told.setdefault(name.lstrip("/"), text)
-    if "cib.xml" in told:
-        told.pop("crm.txt", None)
-    for name, text in told.items():
+            texts.setdefault(name.lstrip("/"), text)
+    if "cib.xml" in texts:
+        texts.pop("crm.txt", None)
+    for name, text in texts.items():
         yield Source(f"{source.name}/{name}", text)
 
 
 def _strip_quoting(text: str) -> str:
-    """``text`` without what was around it where it was copied from: a mail's marks, numbers of lines, the session that
-    printed an XML document. Each line stays where it was."""
+    """Remove mail quoting, line numbers, or the terminal session around an XML document. Line positions are kept."""
     lines = text.splitlines()
     if lines and all(line.startswith(">") for line in lines if line.strip()):
         return "".join(f"{line[1:].removeprefix(' ')}\n" for line in lines)
@@ -273,17 +279,17 @@ def _strip_quoting(text: str) -> str:
 
 
 def _split_pasted_text(source: Source) -> Iterator[Source]:
-    """``source``, or its corosync.conf and what else is in it, each line where it was."""
+    """Yield ``source``, or its corosync.conf and the rest as two files if it has both. Line positions are kept."""
     blocks = [] if source.text.startswith("#!") or "<<" in source.text else list(_COROSYNC_BLOCK.finditer(source.text))
     rest = _COROSYNC_BLOCK.sub(_blank, source.text)
     if not blocks or not _RESOURCE_STATEMENT.search(rest):
         yield source
         return
     lines = source.text.splitlines()
-    of_corosync = {source.text[:match.start()].count("\n") + number for match in blocks
+    corosync_lines = {source.text[:match.start()].count("\n") + number for match in blocks
                    for number in range(match[0].count("\n") + 1)}
     yield Source(f"{source.name}.corosync.conf", "".join(
-        f"{line if number in of_corosync else ''}\n" for number, line in enumerate(lines)))
+        f"{line if number in corosync_lines else ''}\n" for number, line in enumerate(lines)))
     yield Source(f"{source.name}.crm.txt", re.sub(r"^```.*$", "", rest, flags=re.MULTILINE))
 
 

@@ -1,5 +1,7 @@
-"""A CIB as it was handed over, asked for what matters: resources with their operations and what they inherit,
-properties, constraints; each with its place in the text. Nothing here changes it."""
+"""A read-only view of a CIB: resources with their operations and inherited settings, properties and constraints.
+
+Every item keeps its location in the input file.
+"""
 
 from __future__ import annotations
 
@@ -17,29 +19,29 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
 _CLONES = ("clone", "master")
-#: Pacemaker's own time for an operation that says none (s).
+#: Pacemaker's timeout for an operation that sets none.
 DEFAULT_TIMEOUT_S = 20.0
 
 
 def natural_number(text: str) -> int:
-    """A natural number; 0 where it is none."""
+    """Return ``text`` as a natural number, or 0 if it is not one."""
     return int(text) if text.strip().isdigit() else 0
 
 
 def short_name(node: str) -> str:
-    """What ``node`` is called without its domain; the same node is written in several ways."""
+    """Return the node name in lower case and without its domain, so that different spellings compare equal."""
     return node.split(".")[0].lower()
 
 
 def deep_copy(element: Element) -> Element:
-    """``element`` with all that is in it, anew."""
-    return Element(element.tag, {str(word): str(value) for word, value in element.attributes.items()}, element.line,
-                   [deep_copy(one) for one in element.children])
+    """Return a copy of ``element`` and all its descendants."""
+    return Element(element.tag, {str(name): str(value) for name, value in element.attributes.items()}, element.line,
+                   [deep_copy(child) for child in element.children])
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """An operation. ``timeout`` (s): what holds for it, be it by default; ``says_timeout``: it says so itself."""
+    """An operation of a resource. Times are in seconds; ``timeout`` is the effective one, which may be a default."""
 
     name: str
     interval: float
@@ -48,13 +50,13 @@ class Operation:
     role: str
     on_fail: str
     location: str
-    #: Where ``on_fail`` is said: in the defaults of all operations, maybe.
+    #: Where ``on_fail`` is set. That may be in op_defaults.
     on_fail_location: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Primitive:
-    """A resource; ``above`` are the groups and clones that it is in, the innermost first."""
+    """A primitive resource. ``kind`` is its class; ``parents`` are its groups and clones, innermost first."""
 
     id: str
     kind: str
@@ -69,54 +71,64 @@ class Primitive:
 
     @property
     def agent(self) -> str:
-        """``ocf:heartbeat:IPaddr2``, ``systemd:nginx``, ``stonith:fence_ipmilan``."""
+        """The full agent name: ``ocf:heartbeat:IPaddr2``, ``systemd:nginx``, ``stonith:fence_ipmilan``."""
         return ":".join(part for part in (self.kind, self.provider, self.type) if part)
 
     @property
     def top_level_id(self) -> str:
-        """The id by which constraints know all that it is in."""
+        """The id of its outermost group or clone, or its own id if it is in none."""
         return self.parents[-1].get("id") if self.parents else self.id
 
-    def value(self, name: str, otherwise: str = "") -> str:
-        """A parameter."""
-        return self.parameters.get(name, (otherwise, ""))[0]
+    def value(self, name: str, default: str = "") -> str:
+        """Return the value of an instance parameter."""
+        return self.parameters.get(name, (default, ""))[0]
 
     def ops(self, name: str) -> list[Operation]:
-        """Its operations called ``name``."""
+        """Return the operations called ``name``."""
         return [op for op in self.operations if op.name == name]
 
     @property
     def is_remote(self) -> bool:
-        """Whether it is the connection to a node that only runs pacemaker_remote."""
+        """Whether this is the connection to a Pacemaker Remote node."""
         return (self.provider, self.type) == ("pacemaker", "remote")
 
     @property
     def clone(self) -> Element | None:
-        """The clone that it is in."""
-        return next((one for one in self.parents if one.tag in _CLONES), None)
+        """The clone that contains this resource, if any."""
+        return next((parent for parent in self.parents if parent.tag in _CLONES), None)
 
 
 def _stop_actions(order: Element, blocks: list[Element]) -> list[bool]:
-    """For each end of an order, or of its sets, whether it is about stopping; empty where none is."""
-    told = [block.get("action") for block in blocks] or [
+    """Return, for each side or resource set of an order, whether its action is stop or demote. Empty if none is."""
+    actions = [block.get("action") for block in blocks] or [
         order.get("first-action"), order.get("then-action") or order.get("first-action")]
-    found = [one.lower() in ("stop", "demote") for one in told]
-    return found if any(found) else []
+    is_stop = [action.lower() in ("stop", "demote") for action in actions]
+    return is_stop if any(is_stop) else []
 
 
 def _correct_misspelled_references(root: Element) -> None:
-    """Gives constraints that name a resource which there is not the one that is nearly called so: that the name is
-    wrong is said once, and not again by all that does not hold for that."""
-    known = {one.get("id") for block in root.all("resources", "tags") for one in block.walk()} - {""}
-    for one in (one for block in root.all("constraints") for outer in block.children for one in outer.walk()):
-        for word in ("id",) if one.tag == "resource_ref" else ("rsc", "with-rsc", "first", "then"):
-            near = intended_name(name, known) if (name := one.get(word)) and name not in known else ""
-            if near:
-                one.attributes[word] = near
+    """Replace each misspelled resource id in the constraints with the intended one.
+
+    The typo is then reported once, instead of causing a diagnostic for every constraint that has no effect.
+    """
+    known = {element.get("id") for block in root.all("resources", "tags") for element in block.walk()} - {""}
+    for element in (element for block in root.all("constraints") for constraint in block.children for element in constraint.walk()):
+        for attribute in ("id",) if element.tag == "resource_ref" else ("rsc", "with-rsc", "first", "then"):
+            intended = intended_name(name, known) if (name := element.get(attribute)) and name not in known else ""
+            if intended:
+                element.attributes[attribute] = intended
 
 
 class Cib:
-    """The ``configuration`` of ``source``: ``original`` as it is, ``root`` as it is meant. ``by_pcs``: made by pcs."""
+    """The ``configuration`` element of a CIB.
+
+    Attributes:
+        source: The file that it came from.
+        as_written: The element as in the file, upgraded to Pacemaker 2.
+        root: A copy with references and templates resolved, and misspelled resource ids corrected.
+        obsolete_properties: The result of ``upgrade_to_pacemaker_2``.
+        by_pcs: Whether pcs generated it.
+    """
 
     def __init__(self, source: Source, configuration: Element, by_pcs: bool = False) -> None:
         self.source, self.by_pcs = source, by_pcs
@@ -128,19 +140,19 @@ class Cib:
         _correct_misspelled_references(self.root)
 
     def at(self, element: Element) -> str:
-        """Its place."""
+        """Return the location of ``element``."""
         return self.source.at(element.line)
 
     def _section(self, tag: str) -> list[Element]:
-        return [one for block in self.root.all(tag) for one in block.children]
+        return [child for block in self.root.all(tag) for child in block.children]
 
     def settings(self, element: Element, tag: str) -> Settings:
-        """What the sets ``tag`` in ``element`` come to."""
+        """Return the effective name-value pairs of the ``tag`` sets in ``element``."""
         return read_settings(self._draft, self.source, element, tag)
 
     @functools.cached_property
     def properties(self) -> Settings:
-        """The cluster's own, by the names that Pacemaker 2 has."""
+        """The cluster properties, under their Pacemaker 2 names."""
         whole = Element("crm_config", {}, 1, self._section("crm_config"))
         found = {}
         for name, told in self.settings(whole, "cluster_property_set").items():
@@ -148,173 +160,176 @@ class Cib:
             found["stonith-" + word.removeprefix("fencing-") if word.startswith("fencing-") else word] = told
         return found
 
-    def is_on(self, name: str, otherwise: bool) -> bool:
-        """The truth of a property."""
-        return is_true(self.properties, name, otherwise)
+    def is_on(self, name: str, default: bool) -> bool:
+        """Return the value of a boolean cluster property."""
+        return is_true(self.properties, name, default)
 
     @property
     def has_watchdog(self) -> bool:
-        """Whether SBD runs: it sets have-watchdog itself, which a text that was written by hand does not have."""
-        wait = self.properties.get("stonith-watchdog-timeout", ("", ""))[0]
-        return self.is_on("have-watchdog", (parse_seconds(wait) or 0.0) != 0.0)
+        """Whether SBD runs. SBD sets have-watchdog itself, so a handwritten configuration has only the timeout."""
+        timeout = self.properties.get("stonith-watchdog-timeout", ("", ""))[0]
+        return self.is_on("have-watchdog", (parse_seconds(timeout) or 0.0) != 0.0)
 
     @functools.cached_property
     def defaults(self) -> Settings:
-        """rsc_defaults."""
+        """The resource defaults (rsc_defaults)."""
         return self.settings(Element("rsc_defaults", {}, 1, self._section("rsc_defaults")), "meta_attributes")
 
     @functools.cached_property
     def op_defaults(self) -> Settings:
-        """op_defaults."""
+        """The operation defaults (op_defaults)."""
         return self.settings(Element("op_defaults", {}, 1, self._section("op_defaults")), "meta_attributes")
 
     @functools.cached_property
     def nodes(self) -> dict[str, Element]:
-        """The members, by the names that they have in it."""
-        return {one.get("uname"): one for one in self._section("nodes")
-                if one.tag == "node" and one.get("type") not in ("remote", "ping") and one.get("uname")}
+        """The cluster members by name, without remote nodes."""
+        return {node.get("uname"): node for node in self._section("nodes")
+                if node.tag == "node" and node.get("type") not in ("remote", "ping") and node.get("uname")}
 
     def set_nodes(self, names: Mapping[str, int]) -> None:
-        """Says who the members are, {name: line}, where it does not."""
+        """Set the members of a CIB that lists none. ``names`` maps each name to the line that mentions it."""
         for root in (self.as_written, self.root):
             block = Element("nodes", {}, 1, [Element("node", {"id": str(number), "uname": name}, line or 1)
                                              for number, (name, line) in enumerate(names.items(), 1)])
-            root.children = [block, *(one for one in root.children if one.tag != "nodes")]
-        self.__dict__.pop("nodes", None)  # it was asked before
+            root.children = [block, *(section for section in root.children if section.tag != "nodes")]
+        self.__dict__.pop("nodes", None)  # Clear the cached property.
 
     @functools.cached_property
     def remotes(self) -> list[str]:
-        """The names of nodes that only run pacemaker_remote: machines, and guests of a resource."""
-        listed = [one.get("uname") for one in self._section("nodes") if one.get("type") == "remote"]
-        made = [one.id for one in self.primitives if one.is_remote]
-        guests = [one.meta["remote-node"][0] for one in self.primitives if "remote-node" in one.meta]
-        return list(dict.fromkeys(name for name in (*listed, *made, *guests) if name))
+        """The names of Pacemaker Remote nodes and guest nodes."""
+        listed = [node.get("uname") for node in self._section("nodes") if node.get("type") == "remote"]
+        connected = [primitive.id for primitive in self.primitives if primitive.is_remote]
+        guests = [primitive.meta["remote-node"][0] for primitive in self.primitives if "remote-node" in primitive.meta]
+        return list(dict.fromkeys(name for name in (*listed, *connected, *guests) if name))
 
     @functools.cached_property
     def primitives(self) -> list[Primitive]:
-        """Every resource, in the order of the text, fencing devices too."""
-        return [self._primitive(one, above) for one, above in self._walk(self._section("resources"), ())]
+        """All primitives in file order, including fence devices."""
+        return [self._primitive(element, parents) for element, parents in self._walk(self._section("resources"), ())]
 
     @property
     def devices(self) -> list[Primitive]:
-        """The fencing devices."""
-        return [one for one in self.primitives if one.kind == "stonith"]
+        """The fence devices."""
+        return [primitive for primitive in self.primitives if primitive.kind == "stonith"]
 
     @property
     def resources(self) -> list[Primitive]:
-        """All but the fencing devices."""
-        # without an agent there is nothing that runs: its template is not there
-        return [one for one in self.primitives if one.kind not in ("stonith", "")]
+        """All primitives except the fence devices."""
+        # A primitive without a class refers to a missing template, and cannot run.
+        return [primitive for primitive in self.primitives if primitive.kind not in ("stonith", "")]
 
     @functools.cached_property
     def primitives_in(self) -> dict[str, list[Primitive]]:
-        """{id: the primitives in it}, of every group, clone and primitive."""
-        found: dict[str, list[Primitive]] = {}
-        for one in self.resources:
-            for name in (one.id, *(outer.get("id") for outer in one.parents)):
-                found.setdefault(name, []).append(one)
-        return found
+        """The primitives that each group, clone or primitive contains, by its id."""
+        by_id: dict[str, list[Primitive]] = {}
+        for primitive in self.resources:
+            for name in (primitive.id, *(parent.get("id") for parent in primitive.parents)):
+                by_id.setdefault(name, []).append(primitive)
+        return by_id
 
     @functools.cached_property
     def clones(self) -> dict[str, Element]:
-        """The clones, by their id."""
-        return {one.get("id"): one for one in self._section("resources") if one.tag in _CLONES}
+        """The clones, by id."""
+        return {element.get("id"): element for element in self._section("resources") if element.tag in _CLONES}
 
     def is_promotable(self, clone: str) -> bool:
-        """Whether the clone has a promoted role."""
+        """Return whether the clone has a promoted role."""
         element = self.clones.get(clone)
         return element is not None and (element.tag == "master" or is_true(self.meta_of(element), "promotable", False))
 
     def meta_of(self, element: Element) -> Settings:
-        """Meta attributes of ``element`` itself."""
+        """Return the meta attributes of ``element`` itself, without inherited ones."""
         return self.settings(element, "meta_attributes")
 
     def constraints(self, *tags: str) -> list[Element]:
-        """Those called one of ``tags``."""
-        return [one for one in self._section("constraints") if one.tag in tags]
+        """Return the constraints that have one of ``tags``."""
+        return [constraint for constraint in self._section("constraints") if constraint.tag in tags]
 
     @functools.cached_property
     def tags(self) -> dict[str, list[str]]:
-        """{tag: what it stands for}."""
-        return {one.get("id"): [ref.get("id") for ref in one.all("obj_ref")] for one in self._section("tags")}
+        """The resource ids of each tag, by the tag's id."""
+        return {tag.get("id"): [ref.get("id") for ref in tag.all("obj_ref")] for tag in self._section("tags")}
 
     def location_targets(self, constraint: Element) -> set[str]:
-        """The ids of what a location is about, be it by name, in sets, by a pattern or a tag."""
+        """Return the ids that a location constraint applies to: by name, resource set, pattern or tag."""
         named = [constraint.get("rsc"), *(ref.get("id") for block in constraint.all("resource_set")
                                           for ref in block.all("resource_ref"))]
         if pattern := constraint.get("rsc-pattern"):
             with contextlib.suppress(re.error):  # Pacemaker ignores it, too
-                named += [name for name in (*self.primitives_in, *(one.id for one in self.devices))
+                named += [name for name in (*self.primitives_in, *(device.id for device in self.devices))
                           if re.search(pattern, name)]
-        return {part for name in named if name for part in self.tags.get(name, [name])}
+        return {resource_id for name in named if name for resource_id in self.tags.get(name, [name])}
 
     @functools.cached_property
     def constrained_ids(self) -> frozenset[str]:
-        """The units that some colocation or order names."""
-        return frozenset(name for one in self.constraints("rsc_colocation", "rsc_order") for pair in self.dependencies(one)
+        """The top-level ids that occur in a colocation or order constraint."""
+        return frozenset(name for constraint in self.constraints("rsc_colocation", "rsc_order") for pair in self.dependencies(constraint)
                          for name in pair)
 
     def dependencies(self, constraint: Element) -> Iterator[tuple[str, str]]:
-        """(the unit, the unit that it is with, or after) of a colocation or an order, those of its sets, too."""
-        words = ("then", "first") if constraint.tag == "rsc_order" else ("rsc", "with-rsc")
+        """Yield the pairs of top-level ids in a colocation or order constraint, including its resource sets.
+
+        In each pair, the first resource runs with the second, or starts after it.
+        """
+        attributes = ("then", "first") if constraint.tag == "rsc_order" else ("rsc", "with-rsc")
         blocks = list(constraint.all("resource_set"))
         if constraint.tag == "rsc_order" and (stops := _stop_actions(constraint, blocks)):
-            # who stops first starts last, unless that is all that is said
+            # A symmetrical stop order implies the reverse start order.
             if all(stops) and is_true({"symmetrical": (constraint.get("symmetrical"), "")}, "symmetrical", True):
-                around = deep_copy(constraint)
-                around.attributes |= {"first-action": "", "then-action": ""}
-                for one in around.all("resource_set"):
-                    one.attributes["action"] = ""
-                yield from ((first, then) for then, first in self.dependencies(around))
+                start_order = deep_copy(constraint)
+                start_order.attributes |= {"first-action": "", "then-action": ""}
+                for resource_set in start_order.all("resource_set"):
+                    resource_set.attributes["action"] = ""
+                yield from ((first, then) for then, first in self.dependencies(start_order))
             return
         if not blocks:
-            one, other = (self.tags.get(constraint.get(word), [constraint.get(word)]) for word in words)
-            yield from ((self.top_level_id_of(mine), self.top_level_id_of(its)) for mine in one for its in other)
-        before: list[str] = []
+            dependents, targets = (self.tags.get(constraint.get(attribute), [constraint.get(attribute)]) for attribute in attributes)
+            yield from ((self.top_level_id_of(name), self.top_level_id_of(its)) for name in dependents for its in targets)
+        previous_set: list[str] = []
         for block in blocks:
-            names = [self.top_level_id_of(part) for ref in block.all("resource_ref")
-                     for part in self.tags.get(ref.get("id"), [ref.get("id")])]
+            names = [self.top_level_id_of(resource_id) for ref in block.all("resource_ref")
+                     for resource_id in self.tags.get(ref.get("id"), [ref.get("id")])]
             if block.get("sequential", "true").lower() in TRUE:
                 yield from zip(names[1:], names, strict=False)
             if block.get("require-all", "true").lower() not in TRUE:
-                names = []  # one of them is enough: nobody waits for a certain one
-            # an order's later set waits for the one before; a colocation's earlier set depends on the one after
-            yield from ((mine, its) if constraint.tag == "rsc_order" else (its, mine)
-                        for mine in names for its in before)
-            before = names
+                names = []  # Any member is enough, so nothing depends on a particular one.
+            # In an order, a set waits for the previous set. In a colocation, it depends on the next set.
+            yield from ((name, other) if constraint.tag == "rsc_order" else (other, name)
+                        for name in names for other in previous_set)
+            previous_set = names
 
     def top_level_id_of(self, name: str) -> str:
-        """The outermost thing that ``name``, of a constraint, is in."""
-        inside = self.primitives_in.get(name)
-        return inside[0].top_level_id if inside else name
+        """Return the id of the outermost group or clone that contains the resource ``name``."""
+        primitives = self.primitives_in.get(name)
+        return primitives[0].top_level_id if primitives else name
 
-    def _walk(self, elements: list[Element], above: tuple[Element, ...]) -> Iterator[tuple[Element,
+    def _walk(self, elements: list[Element], parents: tuple[Element, ...]) -> Iterator[tuple[Element,
                                                                                           tuple[Element, ...]]]:
-        for one in elements:
-            if one.tag == "primitive":
-                yield one, above
-            elif one.tag in ("group", *_CLONES) and len(above) < 4:
-                yield from self._walk(one.children, (one, *above))
+        for element in elements:
+            if element.tag == "primitive":
+                yield element, parents
+            elif element.tag in ("group", *_CLONES) and len(parents) < 4:
+                yield from self._walk(element.children, (element, *parents))
 
-    def _primitive(self, one: Element, above: tuple[Element, ...]) -> Primitive:
+    def _primitive(self, element: Element, parents: tuple[Element, ...]) -> Primitive:
         meta: Settings = {}
-        for outer in (one, *above):
+        for outer in (element, *parents):
             meta = {**self.meta_of(outer), **meta}
-        return Primitive(one.get("id"), one.get("class"), one.get("provider"), one.get("type"), self.at(one),
-                         self.settings(one, "instance_attributes"), {**self.defaults, **meta},
-                         tuple(self._operations(one)), above, one)
+        return Primitive(element.get("id"), element.get("class"), element.get("provider"), element.get("type"), self.at(element),
+                         self.settings(element, "instance_attributes"), {**self.defaults, **meta},
+                         tuple(self._operations(element)), parents, element)
 
-    def _operations(self, one: Element) -> Iterator[Operation]:
-        usual = parse_seconds(self.op_defaults.get("timeout", ("", ""))[0])
-        for op in (op for block in one.all("operations") for op in block.all("op")):
+    def _operations(self, primitive: Element) -> Iterator[Operation]:
+        default_timeout = parse_seconds(self.op_defaults.get("timeout", ("", ""))[0])
+        for op in (op for block in primitive.all("operations") for op in block.all("op")):
             if op.get("enabled").lower() in FALSE:
                 continue
-            own = {**{name: value for name, (value, _) in self.settings(op, "meta_attributes").items()},
+            settings = {**{name: value for name, (value, _) in self.settings(op, "meta_attributes").items()},
                    **op.attributes}
-            timeout = parse_seconds(own.get("timeout", ""))
-            fails, fails_at = self.op_defaults.get("on-fail", ("", "")) if "on-fail" not in own else (
-                own["on-fail"], self.at(op))
-            yield Operation(op.get("name"), parse_seconds(own.get("interval", "0")) or 0.0,
-                     timeout if timeout is not None else usual if usual is not None else DEFAULT_TIMEOUT_S,
-                     timeout is not None, own.get("role", ""),
-                     fails.lower(), self.at(op), fails_at)
+            timeout = parse_seconds(settings.get("timeout", ""))
+            on_fail, on_fail_location = self.op_defaults.get("on-fail", ("", "")) if "on-fail" not in settings else (
+                settings["on-fail"], self.at(op))
+            yield Operation(op.get("name"), parse_seconds(settings.get("interval", "0")) or 0.0,
+                     timeout if timeout is not None else default_timeout if default_timeout is not None else DEFAULT_TIMEOUT_S,
+                     timeout is not None, settings.get("role", ""),
+                     on_fail.lower(), self.at(op), on_fail_location)

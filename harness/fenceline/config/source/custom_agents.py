@@ -1,5 +1,4 @@
-"""What was handed over and is run by the cluster: agents of the user's own, with their metadata, and units of systemd,
-with their times."""
+"""Custom OCF agents and systemd units among the input files, with their metadata and timeouts."""
 
 from __future__ import annotations
 
@@ -22,8 +21,13 @@ _UNIT_TIMEOUT_KEYS = {"start": ("TimeoutStartSec", "TimeoutSec"), "stop": ("Time
 
 @dataclass(frozen=True, slots=True)
 class CustomAgent:
-    """An OCF agent: ``parameters`` {name: whether it must be given}, ``actions`` {name: the least time (s)}.
-    ``provider`` is "" where nothing tells the folder that it is in."""
+    """An OCF agent in the input.
+
+    Attributes:
+        provider: Its provider, or "" if the input does not show which folder it is installed in.
+        parameters: Whether each parameter is required, by name.
+        actions: The advised timeout of each action, in seconds.
+    """
 
     file: InputFile
     provider: str
@@ -31,41 +35,43 @@ class CustomAgent:
     parameters: dict[str, bool]
     actions: dict[str, float]
 
-    def runs(self, one: Primitive) -> bool:
-        """Whether ``one`` is run by it."""
-        return one.kind == "ocf" and one.type == self.type and self.provider in ("", one.provider)
+    def runs(self, resource: Primitive) -> bool:
+        """Return whether ``resource`` uses this agent."""
+        return resource.kind == "ocf" and resource.type == self.type and self.provider in ("", resource.provider)
 
 
 def custom_agents(config: SourceConfig) -> Iterator[CustomAgent]:
-    """Every agent that was handed over and prints its metadata itself."""
+    """Yield each input file that is an OCF agent with embedded metadata."""
     for file in config.service_files:
         text = file.source.text
         if "<resource-agent" not in text or "<action" not in text:
             continue
-        where = _OCF.search(file.path_on_node or "") or _OCF.search(file.name)
-        tags = [(tag, dict(_ATTRIBUTE.findall(words))) for tag, words in _TAG.findall(text)]
+        path_match = _OCF.search(file.path_on_node or "") or _OCF.search(file.name)
+        tags = [(tag, dict(_ATTRIBUTE.findall(attribute_text))) for tag, attribute_text in _TAG.findall(text)]
         yield CustomAgent(
-            file, where[1] if where else "", where[2] if where else PurePosixPath(file.name).name,
-            {told["name"]: told.get("required", "0") in ("1", "true") for tag, told in tags
-             if tag == "parameter" and "name" in told},
-            {told["name"]: parse_seconds(told.get("timeout", "")) or 0.0 for tag, told in tags
-             if tag == "action" and "name" in told})
+            file, path_match[1] if path_match else "", path_match[2] if path_match else PurePosixPath(file.name).name,
+            {attributes["name"]: attributes.get("required", "0") in ("1", "true") for tag, attributes in tags
+             if tag == "parameter" and "name" in attributes},
+            {attributes["name"]: parse_seconds(attributes.get("timeout", "")) or 0.0 for tag, attributes in tags
+             if tag == "action" and "name" in attributes})
 
 
 def _unit_timeout_s(config: SourceConfig, unit: str, action: str) -> float | None:
-    """The time (s) that a unit's own file gives ``action``."""
+    """Return the timeout that the unit's file in the input sets for ``action``."""
     for file in config.service_files:
         if file.basename.removesuffix(".service") == unit.removesuffix(".service") and "[Service]" in file.source.text:
-            for word in _UNIT_TIMEOUT_KEYS.get(action, ()):
-                if told := re.search(rf"^{word}\s*=\s*(\w+)", file.source.text, re.MULTILINE):
-                    return parse_seconds(told[1])
+            for key in _UNIT_TIMEOUT_KEYS.get(action, ()):
+                if match := re.search(rf"^{key}\s*=\s*(\w+)", file.source.text, re.MULTILINE):
+                    return parse_seconds(match[1])
     return None
 
 
-def minimum_timeout_s(config: SourceConfig, one: Primitive, action: str) -> float | None:
-    """The least time (s) for ``action`` of ``one``: what its own file says, or else the metadata of the agents that
-    everybody has; None where nothing is known."""
-    if one.kind == "systemd" and (told := _unit_timeout_s(config, one.type, action)):
-        return told
-    script = next((script for script in custom_agents(config) if script.runs(one)), None)
-    return (script.actions.get(action) or None) if script else advised_timeout_s(one.agent, action)
+def minimum_timeout_s(config: SourceConfig, resource: Primitive, action: str) -> float | None:
+    """Return the advised timeout for ``action`` of ``resource``, or None if it is unknown.
+
+    A unit or agent in the input takes precedence over the metadata of the standard agents.
+    """
+    if resource.kind == "systemd" and (timeout := _unit_timeout_s(config, resource.type, action)):
+        return timeout
+    agent = next((agent for agent in custom_agents(config) if agent.runs(resource)), None)
+    return (agent.actions.get(action) or None) if agent else advised_timeout_s(resource.agent, action)

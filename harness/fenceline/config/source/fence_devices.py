@@ -1,4 +1,4 @@
-"""How long fencing takes, device by device, and whom a delay protects."""
+"""Fence devices in a CIB: which nodes they fence, their delays, and how long fencing takes."""
 
 from __future__ import annotations
 
@@ -10,96 +10,96 @@ from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.convert.fencedevices import IPMI, hosts_in
 from fenceline.config.formats.names import identifier
 
-#: Agents that ask a manager elsewhere, with a login of some seconds (s) before each command.
+#: Agents that log in to a remote manager before each command, and how long the login takes.
 _LOGIN_TIMES_S = {"fence_vmware_rest": 5.0, "fence_vmware_soap": 10.0, "fence_vmware": 10.0, "fence_aws": 10.0,
            "fence_gce": 10.0, "fence_azure_arm": 20.0, "fence_rhevm": 5.0, "fence_openstack": 10.0,
            "external/vcenter": 10.0}
 _DEFAULT_LOGIN_TIME_S = 1.0
-#: For how long (s) agents of fence-agents 4.12 wait until a node is off, where nothing says it (power_timeout).
+#: The default power_timeout of these agents in fence-agents 4.12.
 _POWER_TIMEOUTS_S = {"fence_azure_arm": 150.0, "fence_gce": 60.0, "fence_aws": 60.0, "fence_aliyun": 60.0, "fence_openstack": 60.0,
           "fence_kubevirt": 40.0, "fence_ibm_vpc": 30.0, "fence_ibm_powervs": 30.0}
-#: What a machine needs to go off and on (s), once it is told, as server boards do.
+#: How long a server board takes to power off and on after the command.
 _POWER_CYCLE_TIMES_S = {"ipmi": 8.0, "pdu": 8.0}
-#: Agents whose commands a virtual BMC answers, and what they call its address.
+#: Agents that a virtual BMC can serve, and their parameter names for its address.
 IPMI_AGENTS = (*IPMI, "fence_ilo_ssh")
 ADDRESS_PARAMETERS = ("ip", "ipaddr", "hostname")
 _SBD_AGENTS = ("external/sbd", "fence_sbd")
-#: Agents that take the disks from a node by persistent reservations, and leave its power alone.
+#: Agents that revoke a node's disk access with SCSI persistent reservations, and leave it powered on.
 RESERVATION_AGENTS = ("fence_scsi", "fence_mpath")
-#: Agents that make no node safe: they only ask, or wait.
+#: Agents that only test or wait for something, and do not isolate the node.
 NON_ISOLATING_AGENTS = ("fence_kdump", "fence_heuristics_ping")
 
 
 def fence_targets(device: Primitive) -> list[str]:
-    """The nodes that the device says it fences."""
+    """Return the nodes that the device is configured to fence."""
     listed = next(filter(None, map(device.value, ("pcmk_host_list", "hostlist", "hostname", "nodename"))), "")
     return hosts_in(listed, device.value("pcmk_host_map"))
 
 
 def single_member(config: SourceConfig, names: list[str]) -> str:
-    """The member that ``names`` are, as its machine is called; "" where they are several, or none."""
+    """Return the machine name of the only member among ``names``, or "" if there are none or several."""
     short = {name.split(".")[0] for name in names} & {name.split(".")[0] for name in config.members}
     return identifier(short.pop(), "node") if len(short) == 1 else ""
 
 
 def fencing_delays_s(config: SourceConfig) -> dict[str, float]:
-    """For how long the fencing of each member is put off (s): the longest of those of its devices."""
-    found = dict.fromkeys(config.members, 0.0)
+    """Return the fencing delay of each member: the longest among its devices."""
+    delays = dict.fromkeys(config.members, 0.0)
     for device in config.cib.devices if config.cib else ():
         text = device.value("pcmk_delay_base") or device.value("delay")
-        told: dict[str, float] = {}
+        device_delays: dict[str, float] = {}
         if ":" in text:
-            for one in re.split(r"[;,\s]+", text.strip()):
-                host, _, wait = one.partition(":")
-                told[host] = parse_seconds(wait) or 0.0
+            for entry in re.split(r"[;,\s]+", text.strip()):
+                host, _, delay = entry.partition(":")
+                device_delays[host] = parse_seconds(delay) or 0.0
         else:
-            # one delay for several nodes tells none of them from the others
-            told = dict.fromkeys(fence_targets(device) or found, parse_seconds(text) or 0.0)
-        for host, wait in told.items():
-            for name in found:
+            # A single value delays all of the device's targets equally.
+            device_delays = dict.fromkeys(fence_targets(device) or delays, parse_seconds(text) or 0.0)
+        for host, delay in device_delays.items():
+            for name in delays:
                 if short_name(host) == short_name(name):
-                    found[name] = max(found[name], wait)
-    return found
+                    delays[name] = max(delays[name], delay)
+    return delays
 
 
 def power_timeout_s(device: Primitive) -> float:
-    """For how long the agent waits until the node is off (s)."""
+    """Return how long the agent waits for the node to be off."""
     return parse_seconds(device.value("power_timeout")) or _POWER_TIMEOUTS_S.get(device.type, 20.0)
 
 
 def is_sbd(device: Primitive) -> bool:
-    """Whether the device is poison pills."""
+    """Return whether the device fences with SBD poison pills."""
     return device.type in _SBD_AGENTS
 
 
 def msgwait_s(config: SourceConfig) -> float | None:
-    """What the disks' headers say (s); None where nobody handed them over."""
-    told = [float(values["msgwait"].value) for _, values in config.sbd_dump if "msgwait" in values]
-    return max(told) if told else None
+    """Return the longest msgwait in the SBD disk headers, or None if the input has no header."""
+    timeouts = [float(values["msgwait"].value) for _, values in config.sbd_dump if "msgwait" in values]
+    return max(timeouts) if timeouts else None
 
 
 def minimum_fencing_s(config: SourceConfig, device: Primitive) -> tuple[float, str]:
-    """(the least that a reboot by ``device`` takes in s, how that comes about)."""
+    """Return the shortest time that a reboot by ``device`` takes, and an explanation of that figure."""
     if is_sbd(device):
         wait = msgwait_s(config) or 10.0
         return round(1.2 * wait, 2), f"1.2 x msgwait {wait:g} s"
     login = _LOGIN_TIMES_S.get(device.type, _DEFAULT_LOGIN_TIME_S)
     wait = parse_seconds(device.value("power_wait", "0")) or 0.0
-    sum_ = f"power_wait {wait:g} s after off and again after on, two logins of {login:g} s" if wait else (
+    explanation = f"power_wait {wait:g} s after off and again after on, two logins of {login:g} s" if wait else (
         f"two commands of {login:g} s")
-    return 2 * wait + 2 * login, sum_
+    return 2 * wait + 2 * login, explanation
 
 
 def typical_fencing_s(config: SourceConfig) -> tuple[float, str]:
-    """(how long the fencing of a node usually takes in s, how that comes about), for the failover budget."""
+    """Return the typical time to fence a node, and an explanation of that figure, for the failover budget."""
     devices = config.cib.devices if config.cib else []
-    if any(is_sbd(one) for one in devices):
+    if any(is_sbd(device) for device in devices):
         wait = msgwait_s(config)
-        return (wait, "msgwait") if wait else (10.0, "msgwait, which nobody told: 10 s assumed")
+        return (wait, "msgwait") if wait else (10.0, "msgwait, not in the input: 10 s assumed")
     if not devices:
         return 0.0, "no fencing"
-    needs = max(minimum_fencing_s(config, one)[0] for one in devices)
-    dump = max((parse_seconds(one.value("timeout", "60")) or 60.0 for one in devices if one.type == "fence_kdump"),
+    slowest = max(minimum_fencing_s(config, device)[0] for device in devices)
+    kdump_timeout = max((parse_seconds(device.value("timeout", "60")) or 60.0 for device in devices if device.type == "fence_kdump"),
                default=0.0)
-    return dump + needs + _POWER_CYCLE_TIMES_S["ipmi"], ("the slowest device, and a server that goes off and on" if not dump else
-                                               "a kernel dump that is waited for in vain, then the slowest device")
+    explanation = "the kdump timeout, then the slowest device" if kdump_timeout else "the slowest device, and a power cycle"
+    return kdump_timeout + slowest + _POWER_CYCLE_TIMES_S["ipmi"], explanation

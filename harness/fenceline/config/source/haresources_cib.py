@@ -1,4 +1,4 @@
-"""The lines of haresources as groups of Pacemaker's: what rules ask of a CIB holds for them as well."""
+"""Heartbeat's haresources as Pacemaker groups, so that the lint rules for a CIB apply to it too."""
 
 from __future__ import annotations
 
@@ -14,32 +14,32 @@ _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/(\d+))?(?:/([A-Za
 
 
 def with_haresources_cib(config: SourceConfig) -> SourceConfig:
-    """``original`` with a CIB whose groups are the lines of its first haresources; each resource has its own line."""
-    made = CibBuilder()
+    """Return ``config`` with a CIB that has a group for each line of the first haresources file."""
+    builder = CibBuilder()
     for number, name in enumerate(config.members, 1):
-        add_element(made.section("nodes"), "node", 1, id=str(number), uname=name)
+        add_element(builder.section("nodes"), "node", 1, id=str(number), uname=name)
     for file in config.haresources[:1]:
-        for line, words in file.lines:
-            names = [_add_resource(made, file, line, word, f"{word.partition('::')[0]}-{line}-{index}")
-                     for index, word in enumerate(words[1:])]
-            made.wrap(names, "group", f"{words[0]}-{line}", line)
-    return replace(config, cib=Cib(config.haresources[0].source, made.root))
+        for line, tokens in file.lines:
+            names = [_add_resource(builder, file, line, token, f"{token.partition('::')[0]}-{line}-{index}")
+                     for index, token in enumerate(tokens[1:])]
+            builder.wrap(names, "group", f"{tokens[0]}-{line}", line)
+    return replace(config, cib=Cib(config.haresources[0].source, builder.root))
 
 
-def _add_resource(made: CibBuilder, file: LineFile, line: int, word: str, name: str) -> str:
-    """The primitive ``name`` that ``word`` stands for."""
-    at = int(file.at_word(line, word).rpartition(":")[2])
-    agent, *told = word.split("::")
+def _add_resource(builder: CibBuilder, file: LineFile, line: int, token: str, name: str) -> str:
+    """Add the primitive ``name`` for one haresources ``token``, and return ``name``."""
+    token_line = int(file.at_word(line, token).rpartition(":")[2])
+    agent, *arguments = token.split("::")
     pairs: dict[str, str] = {}
-    if match := _ADDRESS.match(word):
+    if match := _ADDRESS.match(token):
         agent, pairs = "IPaddr2", dict(zip(("ip", "cidr_netmask", "nic"), match.groups(""), strict=True))
     elif agent == "Filesystem":
-        pairs = dict(zip(("device", "directory", "fstype", "options"), told, strict=False))
+        pairs = dict(zip(("device", "directory", "fstype", "options"), arguments, strict=False))
     elif agent == "LVM":
-        pairs = {"volgrpname": "".join(told[:1])}
-    kind = {"class": "ocf", "provider": "heartbeat"} if pairs else {"class": "lsb"}
-    one = add_element(made.section("resources"), "primitive", at, id=name, **kind, type=agent)
-    add_pairs(one, "instance_attributes", [(key, value) for key, value in pairs.items() if value], at)
+        pairs = {"volgrpname": "".join(arguments[:1])}
+    agent_class = {"class": "ocf", "provider": "heartbeat"} if pairs else {"class": "lsb"}
+    primitive = add_element(builder.section("resources"), "primitive", token_line, id=name, **agent_class, type=agent)
+    add_pairs(primitive, "instance_attributes", [(key, value) for key, value in pairs.items() if value], token_line)
     for action in ("start", "stop", "monitor"):
-        add_operation(one, [action, "interval=30s" if action == "monitor" else "interval=0s", "timeout=120s"], at)
+        add_operation(primitive, [action, "interval=30s" if action == "monitor" else "interval=0s", "timeout=120s"], token_line)
     return name

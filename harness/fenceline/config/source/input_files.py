@@ -1,4 +1,4 @@
-"""What a user hands over: configuration files, folders of them, archives that hold them (a crm report, a sosreport)."""
+"""Input files: configuration files, folders and archives (crm report, sosreport), each classified by its kind."""
 
 from __future__ import annotations
 
@@ -20,17 +20,22 @@ _SBD_SETTINGS = re.compile(r"^\s*SBD_[A-Z_]+=", re.MULTILINE)
 _PATH_ON_NODE = re.compile(r"(/(?:etc|usr|var|srv|opt|lib)/[\w./@-]+)")
 _SOSREPORT = re.compile(r"sosreport-([A-Za-z][\w-]*?)(?:-\d.*)?$")
 
-#: How a configuration of Pacemaker is got.
-HOW_TO_GET_CIB = ("the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml of a stopped one), "
-              "or crm configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)")
+#: For error messages: how to obtain a Pacemaker configuration.
+HOW_TO_GET_CIB = ("the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml from a stopped node), or crm configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)")
 SBD_DUMP, SBD_SETTINGS, SERVICE_FILE = "sbd dump", "sbd settings", "service's own"
 NO_TEXT = "no text"
 
 
 @dataclass(frozen=True, slots=True)
 class InputFile:
-    """A file. ``kind``: one of the importers', SBD_DUMP, SBD_SETTINGS, SERVICE (a daemon's own configuration, a
-    script) or NO_TEXT; ``node``: whose it is, by the folder that it was in, where several hand over the same."""
+    """One input file.
+
+    Attributes:
+        source: Its name and text.
+        kind: The name of a registered file kind, SBD_DUMP, SBD_SETTINGS, NO_TEXT, or SERVICE_FILE (an application's
+            configuration, or a script).
+        node: The node that it came from, judging by its folder. Set only if several files have the same name.
+    """
 
     source: Source
     kind: str
@@ -38,17 +43,17 @@ class InputFile:
 
     @property
     def name(self) -> str:
-        """As messages call it."""
+        """The name that messages use."""
         return self.source.name
 
     @property
     def basename(self) -> str:
-        """Its name without its folders."""
+        """The name without its folders."""
         return PurePosixPath(self.source.name).name
 
     @property
     def path_on_node(self) -> str | None:
-        """The path on a node that its first lines say it has; None where they don't."""
+        """The file's path on a node, if a comment in its first three lines gives one."""
         for line in self.source.text.splitlines()[:3]:
             if line.lstrip()[:1] in ("#", "!", ";") and (match := _PATH_ON_NODE.search(line)):
                 return match[1].rstrip(".,:")
@@ -56,32 +61,31 @@ class InputFile:
 
 
 def numbered_lines(files: Iterable[InputFile]) -> Iterator[tuple[Source, int, str]]:
-    """(file, line number, text) of every line; a file that several read is there once."""
-    for source in {id(one.source): one.source for one in files}.values():
+    """Yield (source, line number, text) for every line. A source that several files share is visited once."""
+    for source in {id(file.source): file.source for file in files}.values():
         yield from ((source, number, text) for number, text in enumerate(source.text.splitlines(), 1))
 
 
 def read_input_files(paths: Sequence[str]) -> list[InputFile]:
-    """All files of ``paths``, each with its kind. Names in messages are relative to the folder that they are all in.
+    """Read and classify all files at ``paths``. Their names are made relative to their common folder.
 
     Raises:
-        FencelineError: one can't be read, is a template or no text; none is of a cluster.
+        FencelineError: If a file cannot be read, is a template or is not text, or if none is a cluster configuration.
     """
     return classify_unpacked(read_sources(paths), paths)
 
 
 def classify_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[InputFile]:
-    """``read_input_files`` for the ``sources`` that were already read from ``paths``."""
+    """Do the same as ``read_input_files`` for ``sources`` that were already read from ``paths``."""
     if not sources:
         raise FencelineError(f"there is no file in {', '.join(paths)}")
     return classify_sources(_with_short_names(sources))
 
 
 def missing_services_message(names: Sequence[str]) -> str:
-    """How files are refused that do not say what the cluster runs."""
-    told = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
-    return (f"there is only {told}: what the cluster runs, and how it is told, is missing. Give {HOW_TO_GET_CIB}; or ha.cf "
-            "and haresources; or keepalived.conf of each director; or cluster.conf")
+    """Return the error message for input files that do not define the cluster's services."""
+    listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
+    return (f"the input has only {listed}: the definition of the cluster's services is missing. Give {HOW_TO_GET_CIB}; or ha.cf and haresources; or each director's keepalived.conf; or cluster.conf")
 
 
 def unread_messages(sources: Iterable[Source]) -> list[str]:
@@ -90,15 +94,15 @@ def unread_messages(sources: Iterable[Source]) -> list[str]:
 
 
 def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
-    """``sources``, each with its kind; a copy of another is left away.
+    """Classify ``sources``. Identical copies of a CIB or a corosync.conf are dropped.
 
     Raises:
-        FencelineError: one is a template; none is of a cluster.
+        FencelineError: If a source is a template, or none is a cluster configuration.
     """
-    given, failed = [], None
+    classified, first_error = [], None
     for source in extract_code_blocks(add_written_files(sources)):
         if isinstance(source, NoText):
-            given.append((source, NO_TEXT))
+            classified.append((source, NO_TEXT))
             continue
         kind = SERVICE_FILE
         try:
@@ -107,30 +111,31 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
             if "it is a template" in error.message or (source.text.lstrip().startswith("<")
                                                and not isinstance(error, UnrecognisedError)):
                 raise
-            failed = failed or error
-        given.append((source, kind))
-    of_clusters = {kind.name for kind in file_kinds()}
-    if not any(kind in of_clusters for _, kind in given):
-        names = [source.name for source, _ in given]
-        is_of_a_service = failed is not None and " is not recognised;" in failed.message and all(
+            first_error = first_error or error
+        classified.append((source, kind))
+    cluster_kinds = {kind.name for kind in file_kinds()}
+    if not any(kind in cluster_kinds for _, kind in classified):
+        names = [source.name for source, _ in classified]
+        are_service_files = first_error is not None and " is not recognised;" in first_error.message and all(
             name.endswith((".cfg", ".cnf", ".conf")) for name in names)
-        error = failed if failed and not is_of_a_service else FencelineError(missing_services_message(names))
+        error = first_error if first_error and not are_service_files else FencelineError(missing_services_message(names))
         if unread := unread_messages(sources):
             raise FencelineError("\n  ".join((error.message, *unread)), error.detail)
         raise error
-    found: list[InputFile] = []
-    for source, kind in given:
-        is_copy = kind in (*CIB_KINDS, "corosync.conf") and any(one.kind == kind and one.source.text == source.text
-                                                          for one in found)
+    files: list[InputFile] = []
+    for source, kind in classified:
+        is_copy = kind in (*CIB_KINDS, "corosync.conf") and any(file.kind == kind and file.source.text == source.text
+                                                          for file in files)
         if not is_copy:
-            found.append(InputFile(source, kind, _node_from_folder(source, kind, given)))
-    return found
+            files.append(InputFile(source, kind, _node_from_folder(source, kind, classified)))
+    return files
 
 
 def _detect_kind(source: Source) -> str:
-    if isinstance(source, SplicedSource) and source.unknown:  # half a file would have findings that the whole has not
+    # An incomplete file would get diagnostics that do not apply to the real one.
+    if isinstance(source, SplicedSource) and source.unknown:
         number, name = source.unknown[0]
-        raise UnrecognisedError(source.name, f"written with what only the machine knows, {source.at(number)}: ${name}",
+        raise UnrecognisedError(source.name, f"written with a value that is known only on the node, {source.at(number)}: ${name}",
                                 ": give the file as it is on a node")
     if _SBD_DUMP.search(source.text):
         return SBD_DUMP
@@ -140,30 +145,32 @@ def _detect_kind(source: Source) -> str:
     return kind.name if is_cluster_file(source, kind) else SERVICE_FILE
 
 
-def _node_from_folder(source: Source, kind: str, given: Sequence[tuple[Source, str]]) -> str | None:
-    """The name of the folder in which the file's path and that of another one of the same name part."""
+def _node_from_folder(source: Source, kind: str, classified: Sequence[tuple[Source, str]]) -> str | None:
+    """Return the first folder in which the file's path differs from that of another file with the same name."""
     path = PurePosixPath(source.name)
-    twins = [PurePosixPath(one.name).parts for one, other in given
-             if other == kind and one is not source and PurePosixPath(one.name).name == path.name]
+    namesakes = [PurePosixPath(candidate.name).parts for candidate, candidate_kind in classified
+             if candidate_kind == kind and candidate is not source and PurePosixPath(candidate.name).name == path.name]
     for index, part in enumerate(path.parts[:-1]):
-        if any(other[index:index + 1] != (part,) for other in twins):
-            # a sosreport is called after its machine, and when it was made
+        if any(other[index:index + 1] != (part,) for other in namesakes):
+            # A sosreport is named after its host and its date.
             return match[1] if (match := _SOSREPORT.match(part)) else part
     return None
 
 
 def _with_short_names(sources: Sequence[Source]) -> list[Source]:
-    """``sources`` called by what is different in their paths, and by nothing that leads out of the folder that they are
-    written into; what is there twice is there once."""
-    parts = [PurePosixPath(one.name).parts for one in sources]
+    """Return ``sources`` without duplicates, each named by its path below their common folder.
+
+    The names have no ``..`` and are relative, so they cannot lead out of the project folder.
+    """
+    parts = [PurePosixPath(source.name).parts for source in sources]
     common = 0
-    while all(len(one) > common + 1 for one in parts) and len({one[common] for one in parts}) == 1:
+    while all(len(path) > common + 1 for path in parts) and len({path[common] for path in parts}) == 1:
         common += 1
-    found: dict[str, Source] = {}
+    by_name: dict[str, Source] = {}
     for path, source in zip(parts, sources, strict=True):
-        name = called = "/".join(part for part in path[common:] if part not in ("..", "/", "//")) or "unnamed"
-        numbers = itertools.count(len(found))
-        while called in found and found[called].text != source.text:
-            called = f"{name}-{next(numbers)}"
-        found.setdefault(called, replace(source, name=called))
-    return list(found.values())
+        name = unique_name = "/".join(part for part in path[common:] if part not in ("..", "/", "//")) or "unnamed"
+        numbers = itertools.count(len(by_name))
+        while unique_name in by_name and by_name[unique_name].text != source.text:
+            unique_name = f"{name}-{next(numbers)}"
+        by_name.setdefault(unique_name, replace(source, name=unique_name))
+    return list(by_name.values())

@@ -1,5 +1,4 @@
-"""Files of lines that were handed over (ha.cf, haresources, authkeys, sysconfig, those of sections), and the headers of
-SBD's disks."""
+"""Line-oriented input files (ha.cf, haresources, authkeys, sysconfig, INI files), and SBD disk headers."""
 
 from __future__ import annotations
 
@@ -14,126 +13,135 @@ from fenceline.config.formats.source import Source
 
 @dataclass(frozen=True, slots=True)
 class LocatedValue:
-    """A value and where it stands."""
+    """A value and its location in an input file."""
 
     value: str
     location: str
 
 
-def _line_of(source: Source, begun: int, pattern: str) -> int:
-    """The line that has ``pattern`` in what begins at the line ``begun``, and may go on in those after it."""
-    texts = enumerate(source.text.splitlines()[begun - 1:], begun)
-    return next((number for number, text in texts if re.search(pattern, text)), begun)
+def _line_of(source: Source, first_line: int, pattern: str) -> int:
+    """Return the number of the first line from ``first_line`` on that matches ``pattern``, or ``first_line``."""
+    texts = enumerate(source.text.splitlines()[first_line - 1:], first_line)
+    return next((number for number, text in texts if re.search(pattern, text)), first_line)
 
 
 @dataclass(frozen=True, slots=True)
 class LineFile:
-    """A file of lines: a word and what follows it (ha.cf, haresources, authkeys, sysconfig)."""
+    """A file whose lines are a keyword and its arguments. ``lines`` has (line number, tokens) for each."""
 
     source: Source
     node: str | None
     lines: tuple[tuple[int, tuple[str, ...]], ...]
 
     def at(self, line: int) -> str:
-        """A place in it."""
+        """Return the location of ``line``."""
         return self.source.at(line)
 
     def at_word(self, line: int, word: str) -> str:
-        """The place of ``word`` in what begins at ``line``, and may go on in those after it."""
+        """Return the location of ``word`` in the statement that starts at ``line`` and may continue after it."""
         return self.source.at(_line_of(self.source, line, re.escape(word)))
 
-    def all(self, word: str) -> list[tuple[int, tuple[str, ...]]]:
-        """(line, what follows) of every line that begins with ``word``."""
-        return [(line, words[1:]) for line, words in self.lines if words[0].lower() == word]
+    def all(self, keyword: str) -> list[tuple[int, tuple[str, ...]]]:
+        """Return (line number, arguments) for each line that starts with ``keyword``."""
+        return [(line, tokens[1:]) for line, tokens in self.lines if tokens[0].lower() == keyword]
 
 
-def read_line_file(one: InputFile, continues: bool) -> LineFile:
-    """A file of lines; one of them ``continues`` after a backslash."""
-    found: list[tuple[int, tuple[str, ...]]] = []
-    words: list[str] = []
-    begun = 0
-    for number, line in enumerate([*one.source.text.splitlines(), ""], 1):
+def read_line_file(file: InputFile, continues: bool) -> LineFile:
+    """Split a file into tokens. If ``continues`` is set, a trailing backslash continues a line."""
+    statements: list[tuple[int, tuple[str, ...]]] = []
+    tokens: list[str] = []
+    first_line = 0
+    for number, line in enumerate([*file.source.text.splitlines(), ""], 1):
         text = line.partition("#")[0].rstrip()
-        begun = begun if words else number
-        words += text.rstrip("\\").split() if continues else text.split()
-        if words and not (continues and text.endswith("\\")):
-            found.append((begun, tuple(words)))
-            words = []
-    return LineFile(one.source, one.node, tuple(found))
+        first_line = first_line if tokens else number
+        tokens += text.rstrip("\\").split() if continues else text.split()
+        if tokens and not (continues and text.endswith("\\")):
+            statements.append((first_line, tuple(tokens)))
+            tokens = []
+    return LineFile(file.source, file.node, tuple(statements))
 
 
-def read_sysconfig(one: InputFile) -> LineFile:
-    """A file of ``NAME=value``, as a shell reads it."""
-    found = []
-    for number, line in enumerate(one.source.text.splitlines(), 1):
+def read_sysconfig(file: InputFile) -> LineFile:
+    """Parse a file of shell-style ``NAME=value`` lines."""
+    assignments = []
+    for number, line in enumerate(file.source.text.splitlines(), 1):
         name, sign, value = line.strip().partition("=")
         if sign and not name.startswith("#"):
-            found.append((number, (name.removeprefix("export ").strip(), value.strip().strip("\"'"))))
-    return LineFile(one.source, one.node, tuple(found))
+            assignments.append((number, (name.removeprefix("export ").strip(), value.strip().strip("\"'"))))
+    return LineFile(file.source, file.node, tuple(assignments))
 
 
 def sbd_settings_from_pcs(source: Source) -> LineFile | None:
-    """What ``pcs stonith sbd enable`` in ``source`` writes into sysconfig of sbd; None where it is not there."""
-    found = []
-    for begun, text in logical_lines(source):
-        if told := re.search(r"\bpcs\s.*\bsbd\s+enable\b([^;&|#]*)", text):
-            pairs = re.findall(r"([\w-]+)=[\"']?([^\s\"']+)", told[1])
+    """Return the SBD settings that ``pcs stonith sbd enable`` in ``source`` writes, or None if it has no such command.
+    """
+    assignments = []
+    for first_line, text in logical_lines(source):
+        if command := re.search(r"\bpcs\s.*\bsbd\s+enable\b([^;&|#]*)", text):
+            pairs = re.findall(r"([\w-]+)=[\"']?([^\s\"']+)", command[1])
             names = {"device": "SBD_DEVICE", "watchdog": "SBD_WATCHDOG_DEV"}
             for name, value in pairs:
-                found.append((_line_of(source, begun, f"{name}="), (
+                assignments.append((_line_of(source, first_line, f"{name}="), (
                     names.get(name.lstrip("-"), name.lstrip("-")), value.partition("@")[0])))
-            found = found or [(begun, ("SBD_STARTMODE", "always"))]
-    return LineFile(source, None, tuple(found)) if found else None
+            assignments = assignments or [(first_line, ("SBD_STARTMODE", "always"))]
+    return LineFile(source, None, tuple(assignments)) if assignments else None
 
 
-#: How the times of a disk's header are called where it is written: by sbd itself, and by pcs.
+#: The options with which sbd and pcs set the timeouts in a disk header.
 _HEADER_OPTIONS = {"watchdog": r"(?:\s-1\s+|\bwatchdog-timeout=)(\d+)", "msgwait": r"(?:\s-4\s+|\bmsgwait-timeout=)(\d+)"}
 
 
 def sbd_headers_from_commands(source: Source) -> list[tuple[str, dict[str, LocatedValue]]]:
-    """What commands write into the headers of SBD's disks, as ``sbd_headers_from_dump`` has it."""
-    found: list[tuple[str, dict[str, LocatedValue]]] = []
-    for begun, text in logical_lines(source):
+    """Return the SBD disk headers that the commands in ``source`` write, in the form of ``sbd_headers_from_dump``."""
+    headers: list[tuple[str, dict[str, LocatedValue]]] = []
+    for first_line, text in logical_lines(source):
         if not re.search(r"\bsbd\s.*\bcreate\b|\bsbd\s+device\s+setup\b", text):
             continue
-        told = {}
-        for word, pattern in _HEADER_OPTIONS.items():
+        timeouts = {}
+        for name, pattern in _HEADER_OPTIONS.items():
             if match := re.search(pattern, text):
-                told[word] = LocatedValue(match[1], source.at(_line_of(source, begun, pattern)))
+                timeouts[name] = LocatedValue(match[1], source.at(_line_of(source, first_line, pattern)))
         disks = re.findall(r"(?:\s-d\s+|\bdevice=)[\"']?([^\s\"']+)", text) or ["its disk"]
-        found += [(disk, told) for disk in disks]
-    return found
+        headers += [(disk, timeouts) for disk in disks]
+    return headers
 
 
 def sbd_headers_from_dump(source: Source) -> list[tuple[str, dict[str, LocatedValue]]]:
-    """[(disk, {watchdog, allocate, loop, msgwait: s})] of what ``sbd dump`` printed."""
-    found: list[tuple[str, dict[str, LocatedValue]]] = []
+    """Parse the output of ``sbd dump``.
+
+    Returns:
+        (disk, timeouts) pairs. The timeouts are watchdog, allocate, loop and msgwait, in seconds.
+    """
+    headers: list[tuple[str, dict[str, LocatedValue]]] = []
     for number, line in enumerate(source.text.splitlines(), 1):
         if match := re.match(r"==\s*Dumping header on disk (\S+)", line):
-            found.append((match[1], {}))
-        elif found and (match := re.match(r"Timeout \((\w+)\)\s*:\s*(\d+)", line)):
-            found[-1][1][match[1]] = LocatedValue(match[2], source.at(number))
-    return found
+            headers.append((match[1], {}))
+        elif headers and (match := re.match(r"Timeout \((\w+)\)\s*:\s*(\d+)", line)):
+            headers[-1][1][match[1]] = LocatedValue(match[2], source.at(number))
+    return headers
 
 
 @dataclass(frozen=True, slots=True)
 class IniFile:
-    """A file of ``[section]`` and ``word = value``. ``told``: {(section, word): (value, its place)}; ``heads``:
-    {section: its place}"""
+    """A parsed INI file.
+
+    Attributes:
+        options: {(section, key): (value, location)}.
+        sections: {section: location of its heading}.
+    """
 
     file: InputFile
     options: dict[tuple[str, str], tuple[str, str]] = field(default_factory=dict)
     sections: dict[str, str] = field(default_factory=dict)
 
 
-@functools.lru_cache(maxsize=64)  # many rules ask for the same file
+@functools.lru_cache(maxsize=64)  # Many rules read the same file.
 def read_ini(file: InputFile) -> IniFile:
-    """``file``; words in small letters, a later one takes an earlier one's place."""
-    found, section = IniFile(file), ""
+    """Parse an INI file. Sections and keys are put in lower case, and a later value overrides an earlier one."""
+    ini, section = IniFile(file), ""
     for number, line in enumerate(file.source.text.splitlines(), 1):
         if match := re.match(r"\s*\[(.+?)\]", line):
             section = match[1].lower()
-            found.sections.setdefault(section, file.source.at(number))
+            ini.sections.setdefault(section, file.source.at(number))
         elif match := re.match(r"\s*([^#;=\s][^=]*?)\s*=\s*(.*?)\s*(?:\s#.*)?$", line):
-            found.options[section, " ".join(match[1].lower().split())] = match[2].strip("\"'"), file.source.at(number)
-    return found
+            ini.options[section, " ".join(match[1].lower().split())] = match[2].strip("\"'"), file.source.at(number)
+    return ini

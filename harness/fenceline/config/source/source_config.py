@@ -1,4 +1,4 @@
-"""A whole cluster as it was handed over: every file read by its kind, nothing translated."""
+"""The source configuration of one cluster: all input files, parsed by kind but not converted."""
 
 from __future__ import annotations
 
@@ -44,43 +44,46 @@ from fenceline.core.errors import FencelineError
 
 @dataclass(frozen=True, slots=True)
 class BlockFile:
-    """A file of braces, read; ``node`` as ``Handed`` has it."""
+    """A parsed file of nested blocks, such as corosync.conf. ``node`` is the same as in ``InputFile``."""
 
     source: Source
     root: Directive
     node: str | None = None
 
-    def at(self, one: Directive) -> str:
-        """The place of a directive."""
-        return self.source.at(one.line)
+    def at(self, directive: Directive) -> str:
+        """Return the location of a directive."""
+        return self.source.at(directive.line)
 
     def last(self, *path: str) -> LocatedValue | None:
-        """The last value at ``path``: ("totem", "token")."""
+        """Return the last value at ``path``, for example ("totem", "token")."""
         *blocks, name = path
-        found = [self.root]
-        for word in blocks:
-            found = [one for block in found for one in block.all(word)]
-        told = [one for block in found for one in block.all(name, f"{name}:")]
-        return LocatedValue(told[-1].value, self.at(told[-1])) if told else None
+        parents = [self.root]
+        for block_name in blocks:
+            parents = [child for block in parents for child in block.all(block_name)]
+        matches = [child for block in parents for child in block.all(name, f"{name}:")]
+        return LocatedValue(matches[-1].value, self.at(matches[-1])) if matches else None
 
 
 @dataclass(slots=True)
 class SourceConfig:
-    """``files`` in the order in which they were handed over; the rest is None or empty where nothing says it."""
+    """Everything that the input files say about one cluster.
+
+    ``files`` is in the order of the command line. Any other field is None or empty if no file provides it.
+    """
 
     files: list[InputFile]
     cib: Cib | None = None
-    #: [(file, why nobody reads it)]: another one says the same.
+    #: (file name, reason) for each file that is not read, for example because another file supersedes it.
     skipped_files: list[tuple[str, str]] = field(default_factory=list)
-    #: What the reader of crm text or of pcs commands could not read, with its place.
+    #: A "location: message" text for each crm statement or pcs command that could not be read.
     unread: list[str] = field(default_factory=list)
-    #: [(place, words)]: what the tool that read it has against what is there all the same.
+    #: (location, message) for statements that crmsh complained about but accepted.
     tool_warnings: list[tuple[str, str]] = field(default_factory=list)
-    #: [(place, words)]: what the tool refuses, and its older release took: it is read as that did.
+    #: (location, message) for commands that only an older pcs accepts. They are read as that release read them.
     outdated: list[tuple[str, str]] = field(default_factory=list)
-    #: Who read it.
+    #: The program that read the crm text or pcs commands, for the report.
     read_by: str = ""
-    #: Who names the members, where nobody lists them.
+    #: Where the member names were inferred from, if no file lists the members.
     members_inferred_from: str = ""
     corosync: BlockFile | None = None
     other_corosync: list[BlockFile] = field(default_factory=list)
@@ -93,50 +96,49 @@ class SourceConfig:
     sbd_settings: LineFile | None = None
     sbd_dump: list[tuple[str, dict[str, LocatedValue]]] = field(default_factory=list)
     service_files: list[InputFile] = field(default_factory=list)
-    #: (what a node is called in a list, what all others call it, the place): it has the second name here.
+    #: (name in the node list, name used everywhere else, location). The configuration here uses the second name.
     misspelled_node: tuple[str, str, str] | None = None
 
     @property
     def members(self) -> list[str]:
-        """The names of the members, as the cluster itself has them."""
+        """The member names, as the cluster spells them."""
         if self.cib is not None and self.cib.nodes:
             return list(self.cib.nodes)
         if self.corosync is not None:
-            return [name for name in (_node_name(one) for one in nodes_of(self.corosync)) if name]
+            return [name for name in (_node_name(node) for node in nodes_of(self.corosync)) if name]
         if self.cluster_conf is not None:
-            return [one.get("name") for one in self.cluster_conf[1].walk() if one.tag == "clusternode"]
+            return [element.get("name") for element in self.cluster_conf[1].walk() if element.tag == "clusternode"]
         if self.ha_cf:
-            return [name for _, words in self.ha_cf[0].all("node") for name in words]
-        return [one.node or one.source.name for one in self.keepalived
-                if any(True for _ in one.root.all("vrrp_instance"))]
+            return [name for _, names in self.ha_cf[0].all("node") for name in names]
+        return [file.node or file.source.name for file in self.keepalived
+                if any(True for _ in file.root.all("vrrp_instance"))]
 
     @property
     def known_nodes(self) -> set[str]:
-        """All names by which nodes are known, in small letters: where the CIB has another one than Corosync, that of
-        Corosync holds."""
+        """All known node names in lower case, including Corosync's where they differ from the CIB's."""
         names = [*self.cib.nodes, *self.cib.remotes] if self.cib is not None else self.members
-        own = [_node_name(one) for one in nodes_of(self.corosync)] if self.corosync is not None else []
-        return {name.lower() for name in (*names, *own) if name}
+        corosync_names = [_node_name(node) for node in nodes_of(self.corosync)] if self.corosync is not None else []
+        return {name.lower() for name in (*names, *corosync_names) if name}
 
     def option(self, name: str) -> LocatedValue | None:
-        """A property of the CIB."""
-        told = self.cib.properties.get(name) if self.cib is not None else None
-        return LocatedValue(*told) if told else None
+        """Return a cluster property of the CIB, or None if it is not set."""
+        setting = self.cib.properties.get(name) if self.cib is not None else None
+        return LocatedValue(*setting) if setting else None
 
     @property
     def has_quorum_device(self) -> bool:
-        """Whether there is a quorum device."""
+        """Whether corosync.conf configures a quorum device."""
         return self.corosync is not None and any(
             True for block in self.corosync.root.all("quorum") for _ in block.all("device"))
 
     @property
     def is_two_node(self) -> bool:
-        """Whether two members have nobody who decides between them."""
+        """Whether the cluster has two members and no quorum device to break a tie."""
         return len(self.members) == 2 and not self.has_quorum_device
 
 
 class MembershipOnlyError(FencelineError):
-    """Only a corosync.conf was handed over; ``original`` is what it says."""
+    """The only cluster file in the input is a corosync.conf. ``config`` holds what it says."""
 
     def __init__(self, message: str, config: SourceConfig) -> None:
         super().__init__(message)
@@ -144,44 +146,46 @@ class MembershipOnlyError(FencelineError):
 
 
 def nodes_of(corosync: BlockFile) -> list[Directive]:
-    """The nodes of its nodelist."""
+    """Return the ``node`` blocks of the nodelist."""
     return nodes_in(corosync.root)
 
 
 def interfaces_of(corosync: BlockFile) -> list[Directive]:
-    """The sections ``interface`` of its totem, one for each link that something is said of."""
-    return [one for block in corosync.root.all("totem") for one in block.all("interface")]
+    """Return the ``interface`` blocks of the totem section: one for each link that has settings."""
+    return [interface for block in corosync.root.all("totem") for interface in block.all("interface")]
 
 
 def _node_name(node: Directive) -> str:
-    values = {one.name.rstrip(":"): one.value for one in node.body or ()}
+    values = {directive.name.rstrip(":"): directive.value for directive in node.body or ()}
     return values.get("name") or values.get("ring0_addr", "")
 
 
 def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -> SourceConfig:
-    """The cluster that ``files`` are of. crm text and pcs commands are read by crmsh and pcs where there are ``tools``,
-    by readers of ours where not.
+    """Parse the input files of one cluster.
+
+    Args:
+        files: The result of ``read_input_files``.
+        tools: If given, crmsh and pcs read crm text and pcs commands. Otherwise Fenceline's built-in parsers do.
 
     Raises:
-        FencelineError: one can't be read, they are of two clusters, or what tells the services is missing.
+        FencelineError: If a file cannot be parsed, the files belong to two clusters, or none defines the services.
     """
-    config = SourceConfig([one for one in files if one.kind != NO_TEXT])
-    config.skipped_files += [(one.name, one.source.why) for one in files if one.kind == NO_TEXT]
-    files, same = select_files(config.files)
-    config.skipped_files += same
-    kinds = {one.kind for one in files}
-    if kinds & set(CIB_KINDS):  # heartbeat's messages below Pacemaker
+    config = SourceConfig([file for file in files if file.kind != NO_TEXT])
+    config.skipped_files += [(file.name, file.source.why) for file in files if file.kind == NO_TEXT]
+    files, superseded = select_files(config.files)
+    config.skipped_files += superseded
+    kinds = {file.kind for file in files}
+    if kinds & set(CIB_KINDS):  # With a CIB, an ha.cf only configures the messaging layer below Pacemaker.
         kinds.discard("ha.cf")
-        if not any(has_services(parse_xml(one.source)) for one in files if one.kind == "cluster.conf"):
-            kinds.discard("cluster.conf")  # cman's
+        if not any(has_services(parse_xml(file.source)) for file in files if file.kind == "cluster.conf"):
+            kinds.discard("cluster.conf")  # So does a cluster.conf without services.
     clusters = [kind for kind in ("ha.cf", "keepalived.conf", *CIB_KINDS, "cluster.conf") if kind in kinds]
     if len(clusters) > 1:
-        names = [next(one.name for one in files if one.kind == kind) for kind in clusters]
-        raise FencelineError(f"{' and '.join(names)} are of two clusters ({' and '.join(clusters)}): hand over the "
-                             "files of one")
-    # the nodes are in corosync.conf, where a script of pcs commands does not set the cluster up
-    for one in sorted(files, key=lambda one: one.kind in CIB_KINDS):
-        _read_file(config, one, tools, [each.kind for each in files].count(one.kind) == 1)
+        names = [next(file.name for file in files if file.kind == kind) for kind in clusters]
+        raise FencelineError(f"{' and '.join(names)} belong to two different clusters ({' and '.join(clusters)}): give the files of one cluster")
+    # Read the CIB last: unless a pcs script sets the cluster up, the nodes come from corosync.conf.
+    for file in sorted(files, key=lambda file: file.kind in CIB_KINDS):
+        _read_file(config, file, tools, [other.kind for other in files].count(file.kind) == 1)
     if config.cib is not None and config.ha_cf:
         _use_heartbeat_membership(config)
     if config.cib is not None and config.cluster_conf is not None:
@@ -190,209 +194,209 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
         config.cluster_conf = None
     _check_complete(config)
     if config.cib is not None:
-        told, at = (config.corosync.root, config.corosync.at) if config.corosync else (None, str)
-        config.misspelled_node = correct_misspelled_node(config.cib, config.members, told, at)
+        corosync_root, at = (config.corosync.root, config.corosync.at) if config.corosync else (None, str)
+        config.misspelled_node = correct_misspelled_node(config.cib, config.members, corosync_root, at)
     return config
 
 
-def _read_file(config: SourceConfig, one: InputFile, tools: Tools | None, is_alone: bool) -> None:
-    source = one.source
-    if one.kind in ("crm", "pcs", SERVICE_FILE):
+def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_alone: bool) -> None:
+    source = file.source
+    if file.kind in ("crm", "pcs", SERVICE_FILE):
         config.sbd_dump += sbd_headers_from_commands(source)
         config.sbd_settings = config.sbd_settings or sbd_settings_from_pcs(source)
-    if one.kind in CIB_KINDS:
+    if file.kind in CIB_KINDS:
         if config.cib is not None:
-            raise FencelineError(f"{config.cib.source.name} and {source.name} are both a configuration of Pacemaker: "
-                                 "hand over one")
-        config.cib = _read_cib(config, one, tools)
-    elif one.kind == "corosync.conf":
-        read = BlockFile(source, parse_corosync(source), one.node)
+            raise FencelineError(f"{config.cib.source.name} and {source.name} are both Pacemaker configurations: give only one")
+        config.cib = _read_cib(config, file, tools)
+    elif file.kind == "corosync.conf":
+        corosync = BlockFile(source, parse_corosync(source), file.node)
         if config.corosync is None or config.corosync.source.text == "":
-            config.corosync = read
+            config.corosync = corosync
         else:
-            config.other_corosync.append(read)
-    elif one.kind == "drbd.conf":
+            config.other_corosync.append(corosync)
+    elif file.kind == "drbd.conf":
         config.drbd.append(BlockFile(source, parse_blocks(source, "#", by_line=False)))
-    elif one.kind == "keepalived.conf":
-        config.keepalived += [BlockFile(told, parse_blocks(told, "#!", by_line=True), name or one.node)
-                                for name, told in directors_of(source, is_alone)]
-    elif one.kind in ("ha.cf", "haresources", "authkeys"):
-        getattr(config, one.kind.replace(".", "_")).append(read_line_file(one, one.kind == "haresources"))
-    elif one.kind == "cluster.conf":
+    elif file.kind == "keepalived.conf":
+        config.keepalived += [BlockFile(director, parse_blocks(director, "#!", by_line=True), name or file.node)
+                                for name, director in directors_of(source, is_alone)]
+    elif file.kind in ("ha.cf", "haresources", "authkeys"):
+        getattr(config, file.kind.replace(".", "_")).append(read_line_file(file, file.kind == "haresources"))
+    elif file.kind == "cluster.conf":
         if config.cluster_conf is not None:
-            raise FencelineError(f"{config.cluster_conf[0].name} and {source.name} are both a cluster.conf: hand "
-                                 "over one")
+            raise FencelineError(f"{config.cluster_conf[0].name} and {source.name} are both cluster.conf files: give only one")
         config.cluster_conf = (source, parse_xml(source))
-    elif one.kind == SBD_SETTINGS:
-        config.sbd_settings = read_sysconfig(one)
-    elif one.kind == SBD_DUMP:
+    elif file.kind == SBD_SETTINGS:
+        config.sbd_settings = read_sysconfig(file)
+    elif file.kind == SBD_DUMP:
         config.sbd_dump += sbd_headers_from_dump(source)
     else:
-        config.service_files.append(one)
+        config.service_files.append(file)
 
 
 def _use_heartbeat_membership(config: SourceConfig) -> None:
-    """Pacemaker on heartbeat's messages: ha.cf is in the place of corosync.conf, and haresources is nobody's."""
+    """Handle Pacemaker on top of Heartbeat: ha.cf takes the place of corosync.conf, and haresources is unused."""
     draft = Draft("x", "x")
-    one = config.ha_cf[0]
+    ha_cf = config.ha_cf[0]
     if config.corosync is None:
-        config.corosync = BlockFile(one.source, messaging(draft, one.source), one.node)
+        config.corosync = BlockFile(ha_cf.source, messaging(draft, ha_cf.source), ha_cf.node)
         config.unread += [note for note in draft.notes if "not expressed" in note]
-    config.skipped_files += [(other.source.name, "with crm in ha.cf nobody reads it") for other in config.haresources]
+    config.skipped_files += [(file.source.name, "Heartbeat ignores this file when ha.cf enables crm") for file in config.haresources]
     config.ha_cf, config.haresources = [], []
 
 
-def _read_cib(config: SourceConfig, one: InputFile, tools: Tools | None) -> Cib:
-    if one.kind == "cib":
-        root = upgrade_cib(parse_xml(one.source))
-        found = root if root.tag == "configuration" else root.first("configuration")
-        if found is None:
-            raise FencelineError(f"{one.name} has no <configuration>: it is no whole CIB")
-        # pcs says no time where nobody does, and knows what is enough
-        return Cib(one.source, found, by_pcs=re.search(r'id="[\w.-]+-monitor-interval-', one.source.text) is not None)
-    said = statements(one.source) if one.kind == "crm" else []
-    if one.source.text.rstrip().endswith("\\") or (said and is_cut(said[-1][1])):
-        last = one.source.at(len(one.source.text.rstrip().splitlines()))
-        raise FencelineError(f"{last}: the text ends in the middle of a statement: the file is not whole")
+def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib:
+    if file.kind == "cib":
+        root = upgrade_cib(parse_xml(file.source))
+        configuration = root if root.tag == "configuration" else root.first("configuration")
+        if configuration is None:
+            raise FencelineError(f"{file.name} has no <configuration> element: give a complete CIB")
+        # pcs writes such ids. It also fills in each agent's default timeouts.
+        return Cib(file.source, configuration, by_pcs=re.search(r'id="[\w.-]+-monitor-interval-', file.source.text) is not None)
+    crm_statements = statements(file.source) if file.kind == "crm" else []
+    if file.source.text.rstrip().endswith("\\") or (crm_statements and is_cut(crm_statements[-1][1])):
+        last = file.source.at(len(file.source.text.rstrip().splitlines()))
+        raise FencelineError(f"{last}: the text ends in the middle of a statement: the file is truncated")
     draft = Draft("x", "x")
-    if one.kind == "pcs config":
-        root, votes = read_config(draft, one.source)
+    if file.kind == "pcs config":
+        root, votes = read_config(draft, file.source)
         if votes is not None and config.corosync is None:
-            config.corosync = BlockFile(one.source, votes)
+            config.corosync = BlockFile(file.source, votes)
         config.unread += draft.notes
-        return Cib(one.source, root, by_pcs=True)
-    if one.kind == "crm":
-        root, setup = read_crm(draft, one.source, config.members), None
+        return Cib(file.source, root, by_pcs=True)
+    if file.kind == "crm":
+        root, setup = read_crm(draft, file.source, config.members), None
     else:
-        root, setup = read_pcs(draft, one.source, members=config.members)
+        root, setup = read_pcs(draft, file.source, members=config.members)
         if setup is not None and config.corosync is None:
-            config.corosync = BlockFile(one.source, setup)
-    # what it says is read as sysconfig of sbd is
+            config.corosync = BlockFile(file.source, setup)
+    # That command is read separately, as SBD's sysconfig settings.
     notes = [note for note in draft.notes if "pcs stonith sbd enable" not in note]
-    check_names(one.source, root)
-    tool = "crmsh" if one.kind == "crm" else "pcs"
+    check_names(file.source, root)
+    tool = "crmsh" if file.kind == "crm" else "pcs"
     if tools is None:
-        config.read_by = f"our own reader: {tool} itself needs the guest image and the sandbox (fenceline doctor)"
+        config.read_by = f"the built-in parser, because {tool} needs the guest image and the sandbox (see `fenceline doctor`)"
     else:
         try:
-            root, notes = _read_with_tool(config, one, tools, root, notes)
-            config.read_by = f"{tool} of the guest image"
+            root, notes = _read_with_tool(config, file, tools, root, notes)
+            config.read_by = f"{tool} from the guest image"
         except ToolsError as error:
-            config.read_by = f"our own reader: {tool} could not be asked: {error}"
+            config.read_by = f"the built-in parser, because {tool} could not be run: {error}"
     config.unread += notes
-    return Cib(one.source, root, by_pcs=one.kind == "pcs")
+    return Cib(file.source, root, by_pcs=file.kind == "pcs")
 
 
-def _read_with_tool(config: SourceConfig, one: InputFile, tools: Tools, own: Element,
+def _read_with_tool(config: SourceConfig, file: InputFile, tools: Tools, builtin_root: Element,
                 notes: list[str]) -> tuple[Element, list[str]]:
-    """(what the cluster's own tool makes of ``one``, what of it is left out).
+    """Read ``file`` with crmsh or pcs.
+
+    Args:
+        config: Receives the tool's warnings.
+        file: crm text or a pcs script.
+        tools: The tools of the guest image.
+        builtin_root: The result of the built-in parser. It is used if the tool rejects an outdated command.
+        notes: What the built-in parser could not read.
+
+    Returns:
+        The ``configuration`` element, and a "location: message" text for each statement that was left out.
 
     Raises:
-        ToolsError: it could not be asked.
+        ToolsError: If the tool could not be run, or could not be given the whole configuration.
     """
-    if one.kind == "crm":
-        asked = {number for number, _ in statements(one.source)}
-        read = read_with_crmsh(tools, one.source, own, config.members)
+    if file.kind == "crm":
+        submitted_lines = {number for number, _ in statements(file.source)}
+        reading = read_with_crmsh(tools, file.source, builtin_root, config.members)
     else:
-        calls = pcs_calls(one.source)
-        asked = {call.line for call in calls if not call.is_of_setup}
-        read = read_with_pcs(tools, one.source, calls, config.members or [
-            node.get("uname") for block in own.all("nodes") for node in block.all("node")], own)
+        calls = pcs_calls(file.source)
+        submitted_lines = {call.line for call in calls if not call.is_of_setup}
+        reading = read_with_pcs(tools, file.source, calls, config.members or [
+            node.get("uname") for block in builtin_root.all("nodes") for node in block.all("node")], builtin_root)
     unread = {note.partition(": ")[0] for note in notes}
-    for place, words in read.withheld:
-        if place not in unread:  # our reader knows it, so the tool's CIB would lack something
-            raise ToolsError(f"{place}: {words}")
-    config.tool_warnings += read.warnings
-    lost = [(place, words) for place, words in read.refused if one.kind == "crm" or place in unread]
-    if len(lost) < len(read.refused):
-        # what an older release took, and our reader knows
-        config.outdated += [one for one in read.refused if one not in lost]
-        return own, notes
-    kept = [note for note in notes if not any(note.startswith(f"{one.source.at(line)}: ") for line in asked)]
-    return read.root, [*kept, *(f"{place}: {words}" for place, words in (*lost, *read.withheld))]
+    for location, message in reading.withheld:
+        if location not in unread:  # The built-in parser understood it, so the tool's CIB would be incomplete.
+            raise ToolsError(f"{location}: {message}")
+    config.tool_warnings += reading.warnings
+    lost = [(location, message) for location, message in reading.refused if file.kind == "crm" or location in unread]
+    if len(lost) < len(reading.refused):
+        # An older release accepted these commands, and so does the built-in parser.
+        config.outdated += [refusal for refusal in reading.refused if refusal not in lost]
+        return builtin_root, notes
+    kept = [note for note in notes if not any(note.startswith(f"{file.source.at(line)}: ") for line in submitted_lines)]
+    return reading.root, [*kept, *(f"{location}: {message}" for location, message in (*lost, *reading.withheld))]
 
 
 def _count_unnamed_members(config: SourceConfig) -> int:
-    """How many members there are of whom only the addresses are known; 0 where somebody names them."""
+    """Return the number of members if only their addresses are known, or 0 if a file names them."""
     nodes = nodes_of(config.corosync) if config.corosync is not None else []
-    is_named = any(one.kind == "cib" for one in config.files) or not are_addresses(nodes)
-    return 0 if is_named or not set(config.members) <= {_node_name(one) for one in nodes} else len(nodes)
+    is_named = any(file.kind == "cib" for file in config.files) or not are_addresses(nodes)
+    return 0 if is_named or not set(config.members) <= {_node_name(node) for node in nodes} else len(nodes)
 
 
 def _check_complete(config: SourceConfig) -> None:
+    """Check that the configuration has members and services. Infer the members of a CIB that lists none."""
     cib = config.cib
     if cib is not None:
         if not cib.primitives:
-            told = f"{cib.source.name} has no resources: there is nothing that the cluster runs. Give {HOW_TO_GET_CIB}"
-            raise FencelineError("\n  - ".join((told, *config.unread)))
+            message = f"{cib.source.name} defines no resources. Give {HOW_TO_GET_CIB}"
+            raise FencelineError("\n  - ".join((message, *config.unread)))
         addresses = _count_unnamed_members(config)
         if not config.members or addresses:
-            hosts = [host for one in config.drbd for block in one.root.all("resource") for on in block.all("on")
+            hosts = [host for file in config.drbd for block in file.root.all("resource") for on in block.all("on")
                      for host in on.words[1:]]
             config.members_inferred_from, names = mentioned(cib.root, dict.fromkeys(hosts), addresses)
             if names:
                 cib.set_nodes(names)
         if not config.members:
-            told = (f"{cib.source.name} names no node, nor does another file: give a corosync.conf with a nodelist "
-                    "along, or the CIB of a cluster that runs")
-            raise FencelineError("\n  - ".join((told, *config.unread)))
+            message = (f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, or give the CIB of a running cluster")
+            raise FencelineError("\n  - ".join((message, *config.unread)))
         return
     if config.cluster_conf:
         source, root = config.cluster_conf
         if not config.members:
-            raise FencelineError(f"{source.name} has no <clusternode>: it names no member: give the whole file, as "
-                                 "/etc/cluster/cluster.conf is on a node")
+            raise FencelineError(f"{source.name} has no <clusternode>: give the complete /etc/cluster/cluster.conf of a node")
         if not has_services(root):
-            raise FencelineError(f"{source.name} has no service (<rm>): it says who the members are and how they are "
-                                 f"fenced, not what they run. If Pacemaker runs it, give {HOW_TO_GET_CIB}, and "
-                                 f"{source.name} along")
+            raise FencelineError(f"{source.name} has no service (<rm>): it defines only the members and their fencing. If Pacemaker runs the services, give {HOW_TO_GET_CIB}, together with {source.name}")
         return
     if config.keepalived:
         if not config.members:
-            parts = [f"{one.value}" for file in config.keepalived for one in file.root.all(*INCLUDES)]
-            raise FencelineError(f"{config.keepalived[0].source.name} has no vrrp_instance: there is no address that "
-                                 "could move. Give the file that has it, of each director" + (
-                                     f", and what it includes: {', '.join(parts)}" if parts else ""))
+            included = [f"{include.value}" for file in config.keepalived for include in file.root.all(*INCLUDES)]
+            raise FencelineError(f"{config.keepalived[0].source.name} has no vrrp_instance, so no address can fail over. Give each director's file that has one" + (
+                                     f", and the files that it includes: {', '.join(included)}" if included else ""))
         return
     if config.ha_cf and runs_pacemaker(config.ha_cf[0].source):
-        raise FencelineError(f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm): what it "
-                             f"runs is in its CIB, and haresources is not read. Give {HOW_TO_GET_CIB}, and ha.cf along")
+        raise FencelineError(f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm), so they are in the CIB and haresources is not read. Give {HOW_TO_GET_CIB}, together with ha.cf")
     if config.ha_cf and config.haresources:
         return
     if config.ha_cf or config.haresources or config.authkeys:
-        for one in config.files if config.ha_cf else ():
-            if one.basename == "haresources":
-                raise FencelineError(f"{one.name} has only comments: it names no service, nothing that the cluster "
-                                     "runs")
-        there = ", ".join(one.name for one in config.files if one.kind != SERVICE_FILE)
-        raise FencelineError(f"there is only {there}: hand over ha.cf and haresources together, best of each node")
+        for file in config.files if config.ha_cf else ():
+            if file.basename == "haresources":
+                raise FencelineError(f"{file.name} has only comments: it defines no service")
+        there = ", ".join(file.name for file in config.files if file.kind != SERVICE_FILE)
+        raise FencelineError(f"the input has only {there}: give ha.cf and haresources together, preferably from each node")
     if config.corosync is not None:
         raise MembershipOnlyError(_describe_corosync_only(config), config)
-    raise FencelineError(missing_services_message([one.name for one in config.files]) + _describe_tool_output(config))
+    raise FencelineError(missing_services_message([file.name for file in config.files]) + _describe_tool_output(config))
 
 
 def _describe_tool_output(config: SourceConfig) -> str:
-    """Which files look like a configuration, and are none."""
-    return "".join(f"\n  {one.name} is what {tool} prints, and no configuration" for one in config.service_files
-                   if (tool := tool_that_printed(one.source.text)))
+    """Return a line for each input file that looks like a configuration but is a tool's output."""
+    return "".join(f"\n  {file.name} is the output of {tool}, not a configuration" for file in config.service_files
+                   if (tool := tool_that_printed(file.source.text)))
 
 
 def _describe_corosync_only(config: SourceConfig) -> str:
-    """What was understood, and what else is needed."""
+    """Return the message for a lone corosync.conf: what was understood, and what is missing."""
     corosync = config.corosync
     nodes = nodes_of(corosync)
-    links = {one.name.rstrip(":") for node in nodes for one in node.body or ()
-             if re.fullmatch(r"ring\d+_addr:?", one.name)}
-    told = [f"cluster {name.value}" if (name := corosync.last("totem", "cluster_name")) else "a cluster without a name",
+    links = {directive.name.rstrip(":") for node in nodes for directive in node.body or ()
+             if re.fullmatch(r"ring\d+_addr:?", directive.name)}
+    facts = [f"cluster {name.value}" if (name := corosync.last("totem", "cluster_name")) else "a cluster without a name",
             f"nodes {' and '.join(config.members) or 'not named'}",
             "one link" if len(links) <= 1 else f"{len(links)} links"]
     if token := corosync.last("totem", "token"):
-        told.append(f"token {int(token.value) / 1000:g} s" if token.value.isdigit() else f"token {token.value}")
-    two_node, waits = corosync.last("quorum", "two_node"), corosync.last("quorum", "wait_for_all")
+        facts.append(f"token {int(token.value) / 1000:g} s" if token.value.isdigit() else f"token {token.value}")
+    two_node, wait_for_all = corosync.last("quorum", "two_node"), corosync.last("quorum", "wait_for_all")
     if two_node and two_node.value == "1":
-        told.append("two_node " + ("without" if waits and waits.value == "0" else "with") + " wait_for_all")
-    single = f"\n  {corosync.at(nodes[0])}: one link only: one cable or switch is a split" if (
+        facts.append("two_node " + ("without" if wait_for_all and wait_for_all.value == "0" else "with") + " wait_for_all")
+    single_link_warning = f"\n  {corosync.at(nodes[0])}: only one link: a single cable or switch failure splits the cluster" if (
         nodes and len(links) <= 1) else ""
-    return (f"{corosync.source.name} tells who the members are and how they talk, not what they run. Understood: "
-            f"{', '.join(told)}. Missing: resources, constraints and fencing. Give {HOW_TO_GET_CIB}, and then both: "
-            f"fenceline adopt cib.xml {corosync.source.name}{single}{_describe_tool_output(config)}")
+    return (f"{corosync.source.name} defines the members and their links, but no services. Understood: {', '.join(facts)}. Missing: resources, constraints and fencing. Get {HOW_TO_GET_CIB}, and give both files: fenceline adopt cib.xml {corosync.source.name}{single_link_warning}{_describe_tool_output(config)}")

@@ -1,5 +1,7 @@
-"""crm shell text read by crmsh and pcs commands read by pcs, offline: the CIB that they make of it, each element with
-the line that it comes from, and what they refuse, in their words."""
+"""Offline reading of crm text by crmsh and of pcs commands by pcs, and validation by crm_verify and Corosync.
+
+Each element of the resulting CIB gets the number of the input line that it came from.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +20,14 @@ from fenceline.core.errors import FencelineError
 
 _ERROR_PREFIX = re.compile(r"^ERROR: (\d+: )?")
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-#: What is so wherever the tools run without the cluster, and says nothing of the configuration.
+#: Messages that the tools always print without a running cluster. They say nothing about the configuration.
 _OFFLINE_NOISE = re.compile(r"got no meta-data|due to lack of quorum|is unclean|could not be read|Could not connect|"
                       r"not installed|Validation for node existence|can be unfenced|"
                       r"no STONITH resources|or disable STONITH|need STONITH|^\s*$|systemd|Cannot (access|get)|"
-                      r"parameter \"devices\" not defined|"  # fence_sbd asks sysconfig of sbd
+                      r"parameter \"devices\" not defined|"  # fence_sbd takes that from SBD's sysconfig file.
                       r"Warnings found during check|INFO:|apply to resources which override|Errors found during check")
 _MAX_ATTEMPTS = 8
-#: Properties that nothing reads any more, and for which today's schema refuses all of them.
+#: Removed properties. One of them makes the current schema reject the whole property set.
 _REMOVED_PROPERTY = re.compile(r"""\s(expected-quorum-votes=("[^"]*"|\S*)|cluster-infrastructure=("""
                    r""""[^"]*(openais|cman|heartbeat)[^"]*"|(openais|cman|heartbeat)(?=\s|$)))""")
 _SECTIONS_WITH_OPTIONS = ("crm_config", "resources", "rsc_defaults", "op_defaults")
@@ -81,8 +83,14 @@ json.dump(found, open("told.json", "w"))
 
 @dataclass(slots=True)
 class ToolReading:
-    """``root``: the configuration that the tool made; ``refused``: [(place, what it said)]; ``against``: the same of
-    what it made all the same; ``withheld``: the same of what the allow list kept from it."""
+    """The result of reading a file with crmsh or pcs. Each list has (location, message) pairs.
+
+    Attributes:
+        root: The ``configuration`` element that the tool produced.
+        refused: Statements that the tool rejected.
+        warnings: Statements that it complained about but accepted.
+        withheld: Statements that the allow list kept from it.
+    """
 
     root: Element
     refused: list[tuple[str, str]] = field(default_factory=list)
@@ -90,97 +98,104 @@ class ToolReading:
     withheld: list[tuple[str, str]] = field(default_factory=list)
 
 
-def read_with_crmsh(tools: Tools, source: Source, own: Element, members: Sequence[str] = ()) -> ToolReading:
-    """What crmsh makes of ``source``; ``own`` is what our reader made of it, which knows the lines; ``members`` are the
-    nodes that another file lists.
+def read_with_crmsh(tools: Tools, source: Source, builtin_root: Element, members: Sequence[str] = ()) -> ToolReading:
+    """Read ``source`` with crmsh.
+
+    Args:
+        tools: The tools of the guest image.
+        source: crm shell text.
+        builtin_root: The result of the built-in parser, which has the line numbers.
+        members: The nodes that another file lists.
 
     Raises:
-        ToolsError: crmsh could not be asked.
+        ToolsError: If crmsh could not be run, or produced no configuration.
     """
-    told = [(number, _REMOVED_PROPERTY.sub("", text)) for number, text in once(with_members(
+    submitted = [(number, _REMOVED_PROPERTY.sub("", text)) for number, text in once(with_members(
         statements(source), members))]
-    withheld = [(source.at(number), f"crmsh refuses it, or might run it, and was not asked: {objection}")
-                for number, text in told if (objection := crm_objection(text))]
-    told = [(number, text) for number, text in told if not crm_objection(text)]
+    withheld = [(source.at(number), f"not passed to crmsh, which would reject it or might execute it: {objection}")
+                for number, text in submitted if (objection := crm_objection(text))]
+    submitted = [(number, text) for number, text in submitted if not crm_objection(text)]
     refused: list[tuple[str, str]] = []
     for _ in range(_MAX_ATTEMPTS):
-        found = tools.run(_CRM_SCRIPT, {"crm.txt": "".join(f"{text}\n" for _, text in told)})
-        said = [line for line in _COLOUR.sub("", found.get("refused", "")).splitlines() if line.startswith("ERROR")]
-        bad = {number: line for line in said if not _OFFLINE_NOISE.search(line)
-               and (number := _statement_line(line, told)) is not None}
+        outputs = tools.run(_CRM_SCRIPT, {"crm.txt": "".join(f"{text}\n" for _, text in submitted)})
+        errors = [line for line in _COLOUR.sub("", outputs.get("refused", "")).splitlines() if line.startswith("ERROR")]
+        rejected = {number: line for line in errors if not _OFFLINE_NOISE.search(line)
+               and (number := _statement_line(line, submitted)) is not None}
         refused += [(source.at(number), f"crmsh refuses it: {_ERROR_PREFIX.sub('', line)}")
-                    for number, line in bad.items()]
-        root = _configuration(found.get("cib.xml", ""))
-        if root is not None and next(root.walk()) and any(True for one in root.all("resources") for _ in one.children):
-            for pair in own.walk():  # what became of it is said by who reads the CIB
+                    for number, line in rejected.items()]
+        root = _configuration(outputs.get("cib.xml", ""))
+        if root is not None and next(root.walk()) and any(True for element in root.all("resources") for _ in element.children):
+            for pair in builtin_root.walk():  # Put removed properties back, so that the CIB view reports them.
                 if pair.tag == "nvpair" and _REMOVED_PROPERTY.match(f' {pair.get("name")}="{pair.get("value")}"'):
-                    next(one for part in root.all("crm_config") for one in part.children).children.append(pair)
-            _copy_line_numbers(root, own)
-            there = {source.at(number) for number, text in told for one in root.all("resources") for inner in one.walk()
-                     if text.split()[1:2] == [inner.get("id")]}
-            return ToolReading(root, [one for one in refused if one[0] not in there],
-                        [(place, words.replace("refuses it", "says")) for place, words in refused if place in there],
+                    next(element for section in root.all("crm_config") for element in section.children).children.append(pair)
+            _copy_line_numbers(root, builtin_root)
+            accepted = {source.at(number) for number, text in submitted for element in root.all("resources") for resource in element.walk()
+                     if text.split()[1:2] == [resource.get("id")]}
+            return ToolReading(root, [refusal for refusal in refused if refusal[0] not in accepted],
+                        [(location, message.replace("refuses it", "says")) for location, message in refused if location in accepted],
                         withheld)
-        if not bad:
-            raise ToolsError("crmsh: " + ("; ".join(said)[:300] or found["said"][:300] or "it made no configuration"))
-        # as on a terminal: what is refused is not there, the rest is
-        told = [(number, text) for number, text in told if number not in bad]
+        if not rejected:
+            raise ToolsError("crmsh: " + ("; ".join(errors)[:300] or outputs["said"][:300] or "it produced no configuration"))
+        # As in an interactive session, drop the rejected statements and keep the rest.
+        submitted = [(number, text) for number, text in submitted if number not in rejected]
     raise ToolsError(f"crmsh refuses more than {_MAX_ATTEMPTS} statements: {refused[0][1]}")
 
 
-def _statement_line(line: str, told: list[tuple[int, str]]) -> int | None:
-    """The line of the statement that crmsh speaks of: by its number, its text, or a name in it."""
-    if (match := re.match(r"ERROR: (\d+): ", line)) and 1 <= int(match[1]) <= len(told):
-        return told[int(match[1]) - 1][0]
-    if match := re.search(r"parsing '(.*)'", line):
-        begin = match[1].split()[:2]
-        return next((number for number, text in told if text.split()[:2] == begin), None)
-    names = [word.strip(":',\"") for word in line.removeprefix("ERROR:").split()]
-    return next((number for name in names for number, text in told if text.split()[1:2] == [name]), None)
+def _statement_line(error: str, submitted: list[tuple[int, str]]) -> int | None:
+    """Return the input line that a crmsh error refers to: by statement number, by text, or by a resource name."""
+    if (match := re.match(r"ERROR: (\d+): ", error)) and 1 <= int(match[1]) <= len(submitted):
+        return submitted[int(match[1]) - 1][0]
+    if match := re.search(r"parsing '(.*)'", error):
+        first_words = match[1].split()[:2]
+        return next((number for number, text in submitted if text.split()[:2] == first_words), None)
+    names = [word.strip(":',\"") for word in error.removeprefix("ERROR:").split()]
+    return next((number for name in names for number, text in submitted if text.split()[1:2] == [name]), None)
 
 
-def read_with_pcs(tools: Tools, source: Source, calls: list[Call], members: list[str], own: Element) -> ToolReading:
-    """What pcs makes of the ``calls`` of the script ``source``, in a cluster of ``members``.
+def read_with_pcs(tools: Tools, source: Source, calls: list[Call], members: list[str], builtin_root: Element) -> ToolReading:
+    """Read the ``calls`` of the script ``source`` with pcs, for a cluster of ``members``.
+
+    ``builtin_root`` is the result of the built-in parser, which has the line numbers.
 
     Raises:
-        ToolsError: pcs could not be asked.
+        ToolsError: If pcs could not be run, or produced no configuration.
     """
     nodes = "".join(f'<node id="{number}" uname="{name}"/>' for number, name in enumerate(members, 1)
                     if re.fullmatch(r"[\w.:-]+", name))
-    of_cib = [one for one in calls if not one.is_of_setup]
-    withheld = [(source.at(one.line), f"not passed to pcs: {objection}")
-                for one in of_cib if (objection := pcs_objection(one.words))]
-    asked = [one for one in of_cib if not pcs_objection(one.words)]
-    found = tools.run(_PCS_SCRIPT, {"nodes": nodes, "calls.py": _PCS_DRIVER,
-                             "calls.json": json.dumps([list(one.words) for one in asked])})
-    root = _configuration(found.get("cib.xml", ""))
-    if root is None or "told.json" not in found:
-        raise ToolsError("pcs: " + (found["said"].strip()[-300:] or "it made no configuration"))
+    cib_calls = [call for call in calls if not call.is_of_setup]
+    withheld = [(source.at(call.line), f"not passed to pcs: {objection}")
+                for call in cib_calls if (objection := pcs_objection(call.words))]
+    submitted = [call for call in cib_calls if not pcs_objection(call.words)]
+    outputs = tools.run(_PCS_SCRIPT, {"nodes": nodes, "calls.py": _PCS_DRIVER,
+                             "calls.json": json.dumps([list(call.words) for call in submitted])})
+    root = _configuration(outputs.get("cib.xml", ""))
+    if root is None or "told.json" not in outputs:
+        raise ToolsError("pcs: " + (outputs["said"].strip()[-300:] or "it made no configuration"))
     lines: dict[str, int] = {}
     refused = []
-    for one, (code, said, new) in zip(asked, json.loads(found["told.json"]), strict=True):
-        for name, _ in new:
-            lines[name] = one.line
-        if code:
-            words = " ".join(line.strip() for line in said.splitlines() if line.strip() and not _OFFLINE_NOISE.search(line))
-            words = "its words are others today" if words.startswith("Usage:") else words.removeprefix("Error: ")[:300]
-            refused.append((source.at(one.line), f"pcs refuses it: {words}"))
+    for call, (status, output, new_ids) in zip(submitted, json.loads(outputs["told.json"]), strict=True):
+        for name, _ in new_ids:
+            lines[name] = call.line
+        if status:
+            message = " ".join(line.strip() for line in output.splitlines() if line.strip() and not _OFFLINE_NOISE.search(line))
+            message = "its syntax has changed" if message.startswith("Usage:") else message.removeprefix("Error: ")[:300]
+            refused.append((source.at(call.line), f"pcs refuses it: {message}"))
 
-    def give(element: Element, line: int) -> None:
+    def set_lines(element: Element, line: int) -> None:
         element.line = lines.get(element.get("id"), line)
         for child in element.children:
-            give(child, element.line)
-    known = {(one.tag, one.get("id")): one.line for one in own.walk() if one.get("id")}
-    give(root, 1)
-    # the words of a command may stand in several lines; of constraints both have names of their own
-    ours = {one.get("id") for one in own.walk()}
+            set_lines(child, element.line)
+    known = {(element.tag, element.get("id")): element.line for element in builtin_root.walk() if element.get("id")}
+    set_lines(root, 1)
+    # A command may span several lines. Constraints are skipped, because the two parsers give them different ids.
+    builtin_ids = {element.get("id") for element in builtin_root.walk()}
     _copy_line_numbers(Element("configuration", {}, 1, [
-        Element(one.tag, {}, one.line, [inner for inner in one.children if one.tag != "resources"
-                                        or inner.get("id") in ours])
-        for one in root.children if one.tag in _SECTIONS_WITH_OPTIONS]), own, lines)
-    for one in root.walk():
-        if one.tag == "node":
-            one.line = next((line for (tag, _), line in known.items() if tag == "node"), 1)
+        Element(section.tag, {}, section.line, [child for child in section.children if section.tag != "resources"
+                                                or child.get("id") in builtin_ids])
+        for section in root.children if section.tag in _SECTIONS_WITH_OPTIONS]), builtin_root, lines)
+    for element in root.walk():
+        if element.tag == "node":
+            element.line = next((line for (tag, _), line in known.items() if tag == "node"), 1)
     return ToolReading(root, refused, withheld=withheld)
 
 
@@ -191,45 +206,47 @@ def _configuration(text: str) -> Element | None:
         return None
 
 
-def _key(one: Element) -> tuple[str, str]:
-    # a tool gives ids to the parts of a rule, of which a text has none
-    name = one.get("attribute") if one.tag == "expression" else one.get("name") or one.get("id") or one.get("index")
-    return ({"master": "clone"}.get(one.tag, one.tag), name)
+def _key(element: Element) -> tuple[str, str]:
+    # The tools give ids to a rule's expressions, but the input text has none.
+    name = element.get("attribute") if element.tag == "expression" else element.get("name") or element.get("id") or element.get("index")
+    return ({"master": "clone"}.get(element.tag, element.tag), name)
 
 
-def _copy_line_numbers(root: Element, own: Element, known_by_id: Collection[str] = ()) -> None:
-    """Gives each element of ``root`` the line that its like has in ``own``; where there is none, it keeps that which is
-    ``known_by_id``."""
-    owners = {one.get("id"): one for one in own.walk() if one.get("id") and one.tag != "resource_ref"}
+def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collection[str] = ()) -> None:
+    """Give each element of ``root`` the line of its counterpart in ``builtin_root``.
 
-    def inside(element: Element) -> dict[tuple[str, str], list[int]]:
-        found: dict[tuple[str, str], list[int]] = {}
-        rest = list(reversed(element.children))
-        while rest:
-            one = rest.pop()
-            found.setdefault(_key(one), []).append(one.line)
-            if one.get("id") not in owners or one.tag in ("resource_ref", "recipient"):
-                rest += reversed(one.children)
-        return found
+    An element without a counterpart keeps its line if its id is in ``known_by_id``, and otherwise gets its parent's.
+    """
+    by_id = {candidate.get("id"): candidate for candidate in builtin_root.walk() if candidate.get("id") and candidate.tag != "resource_ref"}
 
-    def give(element: Element, line: int, known: dict[tuple[str, str], list[int]]) -> None:
-        mine = owners.get(element.get("id")) or next(
-            (one for one in owners.values() if element.tag == one.tag == "node"
-             and one.get("uname") == element.get("uname")), None)
-        if mine is not None and element.tag not in ("resource_ref", "nvpair"):
-            element.line, known = mine.line, inside(mine)
+    def lines_by_key(element: Element) -> dict[tuple[str, str], list[int]]:
+        lines: dict[tuple[str, str], list[int]] = {}
+        pending = list(reversed(element.children))
+        while pending:
+            candidate = pending.pop()
+            lines.setdefault(_key(candidate), []).append(candidate.line)
+            if candidate.get("id") not in by_id or candidate.tag in ("resource_ref", "recipient"):
+                pending += reversed(candidate.children)
+        return lines
+
+    def set_lines(element: Element, line: int, known: dict[tuple[str, str], list[int]]) -> None:
+        counterpart = by_id.get(element.get("id")) or next(
+            (candidate for candidate in by_id.values() if element.tag == candidate.tag == "node"
+             and candidate.get("uname") == element.get("uname")), None)
+        if counterpart is not None and element.tag not in ("resource_ref", "nvpair"):
+            element.line, known = counterpart.line, lines_by_key(counterpart)
         else:
             lines = known.get(_key(element), [])
             element.line = (lines.pop(0) if len(lines) > 1 else lines[0]) if lines else (
                 element.line if element.get("id") in known_by_id else line)
         for child in element.children:
-            give(child, element.line, known)
+            set_lines(child, element.line, known)
     for section in root.children:
-        like = next(own.all(section.tag), None)
-        section.line = like.line if like else 1
-        known = inside(like) if like else {}
+        builtin_section = next(builtin_root.all(section.tag), None)
+        section.line = builtin_section.line if builtin_section else 1
+        known = lines_by_key(builtin_section) if builtin_section else {}
         for child in section.children:
-            give(child, section.line, known)
+            set_lines(child, section.line, known)
 
 
 _VERIFY_SCRIPT = """\
@@ -246,39 +263,48 @@ fi
 """
 
 
-def verification_errors(tools: Tools, source: Source, root: Element, made: str, corosync: str = "") -> list[tuple[str, str]]:
-    """[(place, words)]: what the schema and crm_verify have against the CIB ``source``, which ``root`` was
-    read from, and against ``made``, the CIB that is run; and Corosync against ``corosync``, its file that is run.
+def verification_errors(tools: Tools, source: Source, root: Element, generated_cib: str, corosync: str = "") -> list[tuple[str, str]]:
+    """Validate the source CIB and the generated files with Pacemaker's schema, crm_verify and Corosync.
+
+    Args:
+        tools: The tools of the guest image.
+        source: The Pacemaker configuration in the input.
+        root: The ``configuration`` element that was read from ``source``.
+        generated_cib: The text of the CIB that will run.
+        corosync: The text of the corosync.conf that will run, if any.
+
+    Returns:
+        (location, message) pairs.
 
     Raises:
-        ToolsError: they could not be asked.
+        ToolsError: If the tools could not be run.
     """
-    files = {"made.xml": made.replace('have-quorum="0"', 'have-quorum="1"'), "made.schema": _schema(made)}
-    if "<cib" in source.text and (handed := _schema(source.text)) <= _schema(made):
-        files |= {"handed.xml": source.text.strip(), "handed.schema": handed}
+    files = {"made.xml": generated_cib.replace('have-quorum="0"', 'have-quorum="1"'), "made.schema": _schema(generated_cib)}
+    if "<cib" in source.text and (source_schema := _schema(source.text)) <= _schema(generated_cib):
+        files |= {"handed.xml": source.text.strip(), "handed.schema": source_schema}
     if corosync:
         files["corosync.conf"] = re.sub(r"@[^@\n]+@", "10.0.0.1", corosync)
-    found = tools.run(_VERIFY_SCRIPT, files)
-    lines = {one.get("id"): one.line for one in root.walk() if one.get("id")}
-    told: dict[str, str] = {}
+    outputs = tools.run(_VERIFY_SCRIPT, files)
+    lines = {element.get("id"): element.line for element in root.walk() if element.get("id")}
+    errors: dict[str, str] = {}
     for name in ("handed", "made"):
-        for line in found.get(f"{name}.valid", "").splitlines():
+        for line in outputs.get(f"{name}.valid", "").splitlines():
             match = re.match(rf"{name}\.xml:(\d+): (element .*)", line)
             if match and name == "handed":
-                told.setdefault(source.at(int(match[1])), f"Pacemaker's schema: {match[2]}")
+                errors.setdefault(source.at(int(match[1])), f"Pacemaker's schema: {match[2]}")
             elif match and "handed.xml" not in files:
-                told.setdefault(source.name, f"Pacemaker's schema: {match[2]}")
-        for line in found.get(f"{name}.verified", "").splitlines():
-            words = re.sub(r"^\(\w+\)\s*", "", line).strip()
-            if not words.startswith(("error:", "warning:")) or _OFFLINE_NOISE.search(words):
+                errors.setdefault(source.name, f"Pacemaker's schema: {match[2]}")
+        for line in outputs.get(f"{name}.verified", "").splitlines():
+            message = re.sub(r"^\(\w+\)\s*", "", line).strip()
+            if not message.startswith(("error:", "warning:")) or _OFFLINE_NOISE.search(message):
                 continue
-            number = next((lines[word] for word in re.findall(r"[\w.-]+", words) if word in lines), None)
-            told.setdefault(source.name if number is None else source.at(number), "crm_verify: " + re.sub(
-                r"^(error|warning):\s*", "", words))
-    heard = found.get("corosync.said", "").splitlines()
-    if heard[-1:] == ["refused"]:
-        told["corosync.conf"] = "corosync refuses what is made of it: " + " ".join(heard[:-1])[:300]
-    return list(told.items())
+            number = next((lines[word] for word in re.findall(r"[\w.-]+", message) if word in lines), None)
+            errors.setdefault(source.name if number is None else source.at(number), "crm_verify: " + re.sub(
+                r"^(error|warning):\s*", "", message))
+    corosync_output = outputs.get("corosync.said", "").splitlines()
+    if corosync_output[-1:] == ["refused"]:
+        errors["corosync.conf"] = "corosync refuses the generated file: " + " ".join(corosync_output[:-1])[:300]
+    return list(errors.items())
 
 
 def _schema(text: str) -> str:

@@ -38,7 +38,7 @@ exec tar -c .
 
 
 class ToolsError(Exception):
-    """The image could not be used, or the script did not end."""
+    """The guest image could not be used, or the script did not finish."""
 
 
 class Tools:
@@ -68,7 +68,7 @@ class Tools:
                 with sandbox.running(["sh", "-c", _DRIVER], stdin=request, stdout=response, stderr=errors) as child:
                     child.wait(_TIMEOUT_S)
             except subprocess.TimeoutExpired as error:
-                raise ToolsError(f"they did not end within {_TIMEOUT_S:g} s") from error
+                raise ToolsError(f"the tools did not finish within {_TIMEOUT_S:g} s") from error
             except (OSError, FencelineError) as error:
                 raise ToolsError(str(error)) from error
             if child.returncode:
@@ -107,4 +107,4 @@ def _read_archive(file: BinaryIO) -> dict[str, str]:
             return {member.name.removeprefix("./"): archive.extractfile(member).read().decode(errors="replace")
                     for member in archive if member.isfile() and not member.issparse()}
     except tarfile.TarError as error:
-        raise ToolsError(f"their output cannot be read: {error}") from error
+        raise ToolsError(f"the tools' output cannot be read: {error}") from error

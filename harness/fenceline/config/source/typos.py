@@ -1,4 +1,4 @@
-"""Names that are spelt nearly the same."""
+"""Detection of names that differ by one typing error."""
 
 from __future__ import annotations
 
@@ -7,23 +7,23 @@ from collections.abc import Collection
 
 
 def _is_typo(name: str, other: str) -> bool:
-    """Whether one is the other with a letter too many, missing or wrong, with two exchanged, or in another case."""
+    """Return whether the names differ only in case, by one extra, missing or wrong letter, or by transposed letters."""
     if name.lower() == other.lower():
         return True
     if re.search("[A-Za-z]", name) and re.sub(r"\D", "", name) != re.sub(r"\D", "", other):
-        return False  # web-1 is no slip of web-2; of two addresses one may be
-    first, last, shorter = 0, 0, min(len(name), len(other))
-    while first < shorter and name[first] == other[first]:
-        first += 1
-    while last < shorter - first and name[-1 - last] == other[-1 - last]:
-        last += 1
-    mine, its = name[first:len(name) - last], other[first:len(other) - last]
-    return (len(mine) <= 1 and len(its) <= 1) or sorted(mine) == sorted(its)
+        return False  # web-1 is not a typo of web-2. Two IP addresses may differ in a digit by mistake.
+    prefix, suffix, shorter = 0, 0, min(len(name), len(other))
+    while prefix < shorter and name[prefix] == other[prefix]:
+        prefix += 1
+    while suffix < shorter - prefix and name[-1 - suffix] == other[-1 - suffix]:
+        suffix += 1
+    name_middle, other_middle = name[prefix:len(name) - suffix], other[prefix:len(other) - suffix]
+    return (len(name_middle) <= 1 and len(other_middle) <= 1) or sorted(name_middle) == sorted(other_middle)
 
 
 def intended_name(name: str, known: Collection[str]) -> str:
-    """The one of ``known`` that ``name`` is but for one slip; "" where there is none, or ``name`` is known."""
-    near = [one for one in sorted(known) if _is_typo(name, one) and (len(name) > 3 or sorted(name) == sorted(one))]
-    # web-a and web-b are equally near to web-c
-    is_one = [len(one) for one in near].count(len(near[0])) == 1 if near else False
-    return near[0] if is_one and name not in known else ""
+    """Return the name in ``known`` of which ``name`` is a typo, or "" if there is none or ``name`` itself is known."""
+    candidates = [candidate for candidate in sorted(known) if _is_typo(name, candidate) and (len(name) > 3 or sorted(name) == sorted(candidate))]
+    # web-c could be a typo of either web-a or web-b.
+    is_unambiguous = [len(candidate) for candidate in candidates].count(len(candidates[0])) == 1 if candidates else False
+    return candidates[0] if is_unambiguous and name not in known else ""
