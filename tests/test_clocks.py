@@ -21,7 +21,7 @@ ALLOWED = {
     "harness/fenceline/stacks/heartbeat/membership.py": "runs in a guest",
     "harness/fenceline/stacks/keepalived/membership.py": "runs in a guest",
     "harness/fenceline/stacks/pacemaker/membership.py": "runs in a guest",
-    "harness/fenceline/faults/agents.py": "a script that is put into a guest",
+    "harness/fenceline/faults/resource_agent.py": "a script that is put into a guest",
     "harness/fenceline/faults/clock.py": "scripts that are put into a guest",
     "harness/fenceline/machines/doctor/host_info.py": "the age of files on the host",
     "harness/fenceline/machines/virtual/calendar.py": "whether a machine runs away is seen by the host's time",

@@ -302,7 +302,7 @@ def test_a_kind_of_storage_from_outside_is_a_module_and_an_entry_point(tmp_path)
 
 #: Who may name a daemon that is a kind of its own, and why. Only ever shorter.
 DAEMONS_ALLOWED = {
-    "harness/fenceline/faults/spoilt.py": "a fault of nginx's configuration",
+    "harness/fenceline/faults/bad_configuration.py": "a fault of nginx's configuration",
 }
 
 

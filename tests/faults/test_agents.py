@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from fenceline.core.errors import FaultError
-from fenceline.faults import agents, make_fault
+from fenceline.faults import make_fault; from fenceline.faults import resource_agent
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
@@ -64,7 +64,7 @@ def own_agent(tmp_path, fault, topology=None):
     agent.write_text("#!/bin/sh\necho \"the real one: $1\"\n[ $1 != fenceline ] || exit 3\n")
     agent.chmod(0o755)
     program = tmp_path / "program"
-    text = fault._program("/x/nginx", topology or load_topology("web-iscsi"))
+    text = fault._wrapper_script("/x/nginx", topology or load_topology("web-iscsi"))
     program.write_text(text.replace("/run/fenceline-agent-web/", f"{tmp_path}/"))
     program.chmod(0o755)
 
@@ -177,7 +177,7 @@ def test_what_keeps_it_busy_is_killed(cluster):
 def test_an_open_file_that_nobody_has(tmp_path):
     """The kernel holds it; no look at /proc says who."""
     pid_file = tmp_path / "pid"
-    holder = subprocess.Popen(["python3", "-S", "-c", agents._HIDDEN, str(tmp_path), str(pid_file)])
+    holder = subprocess.Popen(["python3", "-S", "-c", resource_agent._HIDDEN_HOLDER_SCRIPT, str(tmp_path), str(pid_file)])
     try:
         eventually(lambda: pid_file.exists() and pid_file.read_text())
         links = subprocess.run(["sh", "-c", f"ls -l /proc/{holder.pid}/fd /proc/{holder.pid}/cwd"], capture_output=True,
@@ -189,11 +189,11 @@ def test_an_open_file_that_nobody_has(tmp_path):
 
 
 def test_asking_whether_a_mount_is_busy_is_python():
-    compile(agents._IS_BUSY, "busy", "exec")
-    done = subprocess.run(["python3", "-S", "-c", agents._IS_BUSY, "/nonexistent"], capture_output=True, text=True,
+    compile(resource_agent._IS_BUSY_SCRIPT, "busy", "exec")
+    done = subprocess.run(["python3", "-S", "-c", resource_agent._IS_BUSY_SCRIPT, "/nonexistent"], capture_output=True, text=True,
                           check=True)
     assert done.stdout.strip() in ("1", "2")  # EPERM or ENOENT: it did ask
-    assert shlex.quote(agents._IS_BUSY)
+    assert shlex.quote(resource_agent._IS_BUSY_SCRIPT)
 
 
 # -- one part of the cluster software ------------------------------------------------------------------------------

@@ -11,7 +11,7 @@ import pytest
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults import clock, make_fault
 from fenceline.faults.background import worker_of
-from fenceline.faults.clock import _SET_TICK
+from fenceline.faults.clock import _SET_TICK_SCRIPT
 from fenceline.guest.ssh import Result
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, parse_topology
@@ -47,7 +47,7 @@ class Guest:
 
 @pytest.fixture
 def cluster(monkeypatch):
-    monkeypatch.setattr(clock, "_DRIFT_WINDOW", 0.1)  # here a clock is read within microseconds
+    monkeypatch.setattr(clock, "_DRIFT_WINDOW_S", 0.1)  # here a clock is read within microseconds
     made = raw(fencing={"method": "sbd", "sbd": {"luns": ["sbd"]}},
                storage__iscsi__luns__1={"name": "sbd", "filesystem": None})
     topology, log = parse_topology(made, "web-iscsi with sbd"), EventLog()
@@ -149,7 +149,7 @@ def slow_clock(seconds):
 
 
 def test_a_guest_that_answers_too_slowly_for_its_drift_to_be_known_confirms_nothing(cluster, monkeypatch):
-    monkeypatch.setattr(clock, "_DRIFT_PATIENCE", 0.2)
+    monkeypatch.setattr(clock, "_DRIFT_TIMEOUT_S", 0.2)
     cluster.guests["rs-01"].says("date +%s", out=slow_clock(0.02))
     fault = make_fault("clock-drift", node="rs-01", percent=5)
     for look in (lambda: fault.confirm(cluster, 0), lambda: fault.confirm_healed(cluster)):
@@ -158,7 +158,7 @@ def test_a_guest_that_answers_too_slowly_for_its_drift_to_be_known_confirms_noth
 
 
 def test_a_guest_that_answers_too_slowly_for_its_clock_to_be_known_confirms_nothing(cluster, monkeypatch):
-    monkeypatch.setattr(clock, "_OFFSET_KNOWN", 0.004)
+    monkeypatch.setattr(clock, "_MAX_OFFSET_ERROR_S", 0.004)
     cluster.guests["rs-01"].says("date +%s", out=slow_clock(0.01))
     with pytest.raises(FaultError, match="the clock of rs-01 can't be read"):
         make_fault("clock-step", node="rs-01", seconds=2).confirm(cluster, 0)
@@ -221,8 +221,8 @@ def test_the_tick_goes_where_adjtimex_has_it():
                     ("maxerror", ctypes.c_long), ("esterror", ctypes.c_long), ("status", ctypes.c_int),
                     ("constant", ctypes.c_long), ("precision", ctypes.c_long), ("tolerance", ctypes.c_long),
                     ("tv_sec", ctypes.c_long), ("tv_usec", ctypes.c_long), ("tick", ctypes.c_long)]
-    assert f'pack_into("q", raw, {Timex.tick.offset},' in _SET_TICK
-    assert 'pack_into("I", raw, 0, 0x4000)' in _SET_TICK
+    assert f'pack_into("q", raw, {Timex.tick.offset},' in _SET_TICK_SCRIPT
+    assert 'pack_into("I", raw, 0, 0x4000)' in _SET_TICK_SCRIPT
 
 
 @pytest.mark.parametrize(("name", "value", "opposite"), [("maintenance", "true", "false"),

@@ -9,7 +9,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import duration_of, make_fault
 from fenceline.faults.background import worker_of
-from fenceline.faults.node import no_ticks
+from fenceline.faults.node import confirm_silent
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
 from fenceline.observe.log import EventLog
@@ -114,4 +114,4 @@ def test_one_tick_at_this_very_instant_does_not_count_for_three():
     """In virtual time nothing passes while the harness thinks."""
     log = EventLog(clock=FakeClock(7_000_000_000))
     log.record("guest", NODE, "tick")
-    no_ticks(SimpleNamespace(log=log, clock=log.clock), NODE)
+    confirm_silent(SimpleNamespace(log=log, clock=log.clock), NODE)

@@ -104,16 +104,16 @@ def test_one_that_is_dead_says_so_and_keeps_its_outlets_on(bench, monkeypatch):
     class Site:
         topology, fabric, pdus, bmc_password = bench.topology, bench.fabric, bench.units, "secret"
     fault = make_fault("pdu-dead", unit="pdu-a")
-    monkeypatch.setattr("fenceline.faults.pdu._PATIENCE", PATIENCE)  # with who answers
+    monkeypatch.setattr("fenceline.faults.pdu._SNMP_TIMEOUT_S", PATIENCE)  # with who answers
     with pytest.raises(FaultError, match="still answers"):
         fault.confirm(Site, 0)
     fault.inject(Site)
-    monkeypatch.setattr("fenceline.faults.pdu._PATIENCE", 0.5)
+    monkeypatch.setattr("fenceline.faults.pdu._SNMP_TIMEOUT_S", 0.5)
     assert fault.confirm(Site, 0) == {"snmp": "no answer"} and bench.send("pdu-a", 1, 2, within=0.5) is None
     with pytest.raises(FaultError, match="does not answer"):
         fault.confirm_healed(Site)
     fault.heal(Site)
-    monkeypatch.setattr("fenceline.faults.pdu._PATIENCE", PATIENCE)
+    monkeypatch.setattr("fenceline.faults.pdu._SNMP_TIMEOUT_S", PATIENCE)
     assert fault.confirm_healed(Site) == {"outlets": {"1": 1, "2": 1}}
 
 

@@ -1,4 +1,4 @@
-"""Names that nobody can tell any more. Made in the guest."""
+"""An unreachable name server, injected inside the guest."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
-from fenceline.faults.node import InGuest
+from fenceline.faults.node import GuestFault
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
 
@@ -16,55 +16,55 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Network service, names", "inside", "the name server that there was, or none; a reboot does it too")
+FAMILY = ("Network service, DNS", "inside the guest", "the previous resolver configuration is restored")
 
-_CONF = "/etc/resolv.conf"
-_KEPT = "/run/fenceline-resolv.conf"
-_SILENT = "192.0.2.53"  # TEST-NET-1 (RFC 5737): no server is there
-_LOOKUP = 2.0  # s that a lookup waits, as resolv.conf says
-_HANGS = 1.5  # s that a lookup takes at least when it waits for a server
+_RESOLV_CONF = "/etc/resolv.conf"
+_BACKUP = "/run/fenceline-resolv.conf"
+_SILENT_SERVER = "192.0.2.53"  # TEST-NET-1 (RFC 5737): no server is there
+_LOOKUP_TIMEOUT_S = 2.0  # the timeout that is written to resolv.conf
+_SLOW_LOOKUP_S = 1.5  # a lookup that takes this long was waiting for a server
 
 
 @fault
 @dataclass(frozen=True)
-class DnsGone(InGuest):
-    """The name server of ``node`` answers nothing: whoever looks a name up waits, and then does not get it.
+class DnsGone(GuestFault):
+    """Makes the name server of ``node`` unreachable. Every DNS lookup waits for its timeout and then fails.
 
-    A route to nowhere, so that the questions vanish rather than be refused at once.
+    Queries are routed to a dummy interface, so that they are lost instead of being refused immediately.
     """
 
     name: ClassVar[str] = "dns-gone"
     says: ClassVar[tuple[StepText, ...]] = (StepText("no name server answers <node>"),)
-    holds: ClassVar[str] = "the name server"
+    claimed_resource: ClassVar[str] = "the name server"
 
     def costs(self, topology: Topology) -> Impact:
-        # nothing here goes by names; whoever looks one up all the same waits
-        return Impact(slower_s=2 * _LOOKUP)
+        # Nothing in the cluster depends on DNS, but a program that makes a lookup anyway is delayed.
+        return Impact(slower_s=2 * _LOOKUP_TIMEOUT_S)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._run(cluster, f"[ ! -e {_KEPT} ] || exit 3; cat {_CONF} > {_KEPT} 2>/dev/null || : > {_KEPT}; "
+        self._run(cluster, f"[ ! -e {_BACKUP} ] || exit 3; cat {_RESOLV_CONF} > {_BACKUP} 2>/dev/null || : > {_BACKUP}; "
                   f"ip link add fl-nodns type dummy && ip link set fl-nodns arp off up && "
-                  f"ip route add {_SILENT}/32 dev fl-nodns; "
-                  f"rm -f {_CONF}; printf 'nameserver {_SILENT}\\noptions timeout:{_LOOKUP:g} attempts:1\\n' > {_CONF}")
+                  f"ip route add {_SILENT_SERVER}/32 dev fl-nodns; "
+                  f"rm -f {_RESOLV_CONF}; printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} attempts:1\\n' > {_RESOLV_CONF}")
 
-    def _lookup(self, cluster: ClusterHandle) -> float:
-        """How long the lookup of a name that nobody has takes (s)."""
+    def _time_lookup(self, cluster: ClusterHandle) -> float:
+        """Return the seconds that a lookup of a nonexistent name takes."""
         return int(self._run(cluster, "B=$(date +%s%N); getent hosts no-such-name.invalid >/dev/null; "
                              "echo $(($(date +%s%N) - B))")) / 1e9
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        took = self._lookup(cluster)
-        if took < _HANGS:
-            raise FaultError(f"not confirmed: a lookup on {self.node} takes {took:.2f} s")
-        return {"lookup_s": round(took, 2)}
+        lookup_s = self._time_lookup(cluster)
+        if lookup_s < _SLOW_LOOKUP_S:
+            raise FaultError(f"not confirmed: a lookup on {self.node} takes {lookup_s:.2f} s")
+        return {"lookup_s": round(lookup_s, 2)}
 
-    def _undo(self, cluster: ClusterHandle) -> str:
-        # where the machine was rebooted meanwhile, /run has lost what was kept: a guest has no name server of its own
-        return (f"ip link del fl-nodns 2>/dev/null; ! grep -q {_SILENT} {_CONF} || {{ "
-                f"if [ -s {_KEPT} ]; then cat {_KEPT} > {_CONF}; else rm -f {_CONF}; fi; }}; rm -f {_KEPT}")
+    def _undo_command(self, cluster: ClusterHandle) -> str:
+        # A reboot loses the backup in /run. Removing the file is then correct, because guests have no name server.
+        return (f"ip link del fl-nodns 2>/dev/null; ! grep -q {_SILENT_SERVER} {_RESOLV_CONF} || {{ "
+                f"if [ -s {_BACKUP} ]; then cat {_BACKUP} > {_RESOLV_CONF}; else rm -f {_RESOLV_CONF}; fi; }}; rm -f {_BACKUP}")
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        took = self._lookup(cluster)
-        if took >= _HANGS:
-            raise FaultError(f"a lookup on {self.node} still takes {took:.2f} s")
-        return {"lookup_s": round(took, 2)}
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
+        lookup_s = self._time_lookup(cluster)
+        if lookup_s >= _SLOW_LOOKUP_S:
+            raise FaultError(f"a lookup on {self.node} still takes {lookup_s:.2f} s")
+        return {"lookup_s": round(lookup_s, 2)}

@@ -13,7 +13,7 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_event
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim, OneShot, guest_claim
-from fenceline.faults.node import wait_running
+from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
 from fenceline.judge.replicas import SPLIT_BRAIN
@@ -245,7 +245,7 @@ class DrbdDiskFailure(_OneReplica):
         return {"disk": cluster.agents.drbd_of(self.node, self.resource).get("disk"), "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if wait_running(cluster, self.node):
+        if is_up_after_boot(cluster, self.node):
             self._run(cluster, f"echo 0 > {_FAULTS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
                                f"Diskless/*) drbdadm attach {self.resource};; esac")
             if self.node not in holders(cluster, self.resource):

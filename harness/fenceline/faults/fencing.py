@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import OnNode, fault, wait_for_event
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import switch_on, wait_tick
+from fenceline.faults.node import switch_on, wait_for_tick
 from fenceline.faults.parameters import Node, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
@@ -293,7 +293,7 @@ class FenceDeviceLeavesOff(_Behaves):
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not cluster.is_running(self.node):
             raise FaultError(f"{self.node} is still off")
-        waited = wait_tick(cluster, self.node, cluster.boot_deadline)
+        waited = wait_for_tick(cluster, self.node, cluster.boot_deadline)
         return {**super().confirm_healed(cluster), "ran_after_s": round(waited, 3)}
 
     def costs(self, topology: Topology) -> Impact:
@@ -344,7 +344,7 @@ class FenceDeviceWrongNode(_DeviceFault):
         switch_on(cluster, self.other)  # shot in the other's place
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        waited = wait_tick(cluster, self.other, cluster.boot_deadline) if cluster.is_running(self.other) else None
+        waited = wait_for_tick(cluster, self.other, cluster.boot_deadline) if cluster.is_running(self.other) else None
         return {**super().confirm_healed(cluster), "other_ran_after_s": waited and round(waited, 3)}
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.bridge_rule import table_of
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import InGuest
+from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Networks, Nodes, Service
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
@@ -30,7 +30,7 @@ _PORT_ASKED = 2.0  # s that the shut port is asked for
 
 
 @dataclass(frozen=True)
-class _Rules(InGuest):
+class _Rules(GuestFault):
     """A table of nftables in the guest, each of whose rules counts what it keeps out."""
 
     # Debian's UML kernel filters bridges only; it is refused before a scenario begins
@@ -56,10 +56,10 @@ class _Rules(InGuest):
         """How many packets each rule has kept out."""
         return counted(self._run(cluster, f"nft -j list counters table ip {self._table}"))
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return f"! nft list table ip {self._table} >/dev/null 2>&1 || nft delete table ip {self._table}"
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._table in self._run(cluster, "nft list tables ip").split():
             raise FaultError(f"the rules in the firewall of {self.node} are still there")
         return {"rules": "gone"}

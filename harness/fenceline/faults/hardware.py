@@ -1,4 +1,4 @@
-"""Faults of a machine's hardware that only a world has in which the hardware is ours: see docs/virtual-time.md."""
+"""Hardware faults. They need the simulated hardware of virtual time."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.base import fault, is_event
-from fenceline.faults.node import NodeFault, PowerOff
+from fenceline.faults.node import MachineFault, PowerOff
 from fenceline.faults.parameters import Number, Percent
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
@@ -19,23 +19,25 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Hardware, of machines in virtual time", "outside: in the devices", "the device is as it was")
+FAMILY = ("Hardware, in virtual time", "from outside, in the simulated devices", "the device is restored")
 
-#: System calls that are timed to see how fast a CPU is; fewer of a slower one, so that it takes some 0.1 s.
-_CALLS = 10_000
-_MEASURED_WITHIN = 3.0  # s
-#: Of the slowness that is asked for, so much at least must be seen: what else the node does can only add to it.
-_SEEN = 0.9
-_TAKES = re.compile(r"([\d.e-]+) s,")  # dd's last line
+#: Number of system calls that are timed to measure a CPU. It is divided by the slowdown, so that the measurement takes
+#: about 0.1 s.
+_SYSCALL_COUNT = 10_000
+_MEASURE_TIMEOUT_S = 3.0
+#: The measured slowdown must reach this fraction of the requested one. Other load on the node can only increase it.
+_MIN_SLOWDOWN_RATIO = 0.9
+_DD_SECONDS = re.compile(r"([\d.e-]+) s,")  # dd's last line
 
 
 @fault
 @dataclass(frozen=True)
-class CpuSlow(NodeFault):
-    """All work of ``node``'s CPU takes ``times`` as long: too many guests on its host, a CPU that is too hot, an old
-    machine. What it waits for takes no longer."""
+class CpuSlow(MachineFault):
+    """Slows the CPU of ``node`` by the factor ``times``, as on an overloaded hypervisor or an overheated or old
+    machine. Waiting, for example for I/O, takes no longer.
+    """
 
-    times: Annotated[float, Number(1.5, 100_000), "as long"] = 10.0
+    times: Annotated[float, Number(1.5, 100_000), "slowdown factor"] = 10.0
     name: ClassVar[str] = "cpu-slow"
     samples: ClassVar[tuple[str, ...]] = ("node={active} times=10", "node={standby} times=100")
     needs: ClassVar[tuple[str, ...]] = ("virtual time",)
@@ -49,30 +51,33 @@ class CpuSlow(NodeFault):
         cluster.machine(self.node).slow_down(self.times)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        """By what the same calls take longer than on a machine that no fault has hit, if there is one. A node that is
-        too slow to make them at all is not waited for: the fault would stay for minutes after its time."""
-        hit = {node for one in (cluster.faults.active if cluster.faults else ()) for node in one.fault.targets}
-        other = min((name for name in cluster.topology.nodes if name != self.node), key=hit.__contains__)
-        own, its = (cluster.topology.nodes[node].slowness for node in (self.node, other))
-        theirs, took = self._calls(cluster, other, _MEASURED_WITHIN)
-        within = max(_MEASURED_WITHIN, self.times * took * own / its)
+        """Compare the speed of system calls with another machine, preferably one without a fault.
+
+        Do not wait for a node that is too slow to finish the measurement, because that would extend the fault by
+        minutes.
+        """
+        faulty_nodes = {node for active in (cluster.faults.active if cluster.faults else ()) for node in active.fault.targets}
+        reference = min((name for name in cluster.topology.nodes if name != self.node), key=faulty_nodes.__contains__)
+        node_slowness, reference_slowness = (cluster.topology.nodes[node].slowness for node in (self.node, reference))
+        reference_call_s, reference_total_s = self._time_syscalls(cluster, reference, _MEASURE_TIMEOUT_S)
+        timeout_s = max(_MEASURE_TIMEOUT_S, self.times * reference_total_s * node_slowness / reference_slowness)
         try:
-            mine, _ = self._calls(cluster, self.node, within)
+            node_call_s, _ = self._time_syscalls(cluster, self.node, timeout_s)
         except Timeout:
             if not cluster.is_running(self.node):
                 raise
-            return {"times_at_least": round(within / took * its / own, 2)}
-        seen = mine / theirs * its / own
-        if seen < _SEEN * self.times:
-            raise FaultError(f"not confirmed: a system call takes {mine * 1e6:.1f} us on {self.node}, and "
-                             f"{theirs * 1e6:.1f} us on {other}")
-        return {"times": round(seen, 2)}
+            return {"times_at_least": round(timeout_s / reference_total_s * reference_slowness / node_slowness, 2)}
+        slowdown = node_call_s / reference_call_s * reference_slowness / node_slowness
+        if slowdown < _MIN_SLOWDOWN_RATIO * self.times:
+            raise FaultError(f"not confirmed: a system call takes {node_call_s * 1e6:.1f} us on {self.node}, and "
+                             f"{reference_call_s * 1e6:.1f} us on {reference}")
+        return {"times": round(slowdown, 2)}
 
-    def _calls(self, cluster: ClusterHandle, node: str, within: float) -> tuple[float, float]:
-        """How long (s) a system call takes on ``node``, and the whole command that tells it."""
-        count, begun = max(10, round(_CALLS / self.times)), cluster.clock.now()
-        said = cluster.session(node).run(f"dd if=/dev/zero of=/dev/null bs=1 count={count} 2>&1", within=within).out
-        return float(_TAKES.search(said)[1]) / (2 * count), cluster.clock.now() - begun  # reads and writes
+    def _time_syscalls(self, cluster: ClusterHandle, node: str, within: float) -> tuple[float, float]:
+        """Return the seconds that one system call takes on a node, and the seconds that the whole measurement took."""
+        count, start_s = max(10, round(_SYSCALL_COUNT / self.times)), cluster.clock.now()
+        output = cluster.session(node).run(f"dd if=/dev/zero of=/dev/null bs=1 count={count} 2>&1", within=within).out
+        return float(_DD_SECONDS.search(output)[1]) / (2 * count), cluster.clock.now() - start_s  # reads and writes
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).slow_down(cluster.topology.nodes[self.node].slowness)
@@ -81,10 +86,11 @@ class CpuSlow(NodeFault):
 @fault
 @dataclass(frozen=True)
 class PowerOffTorn(PowerOff):
-    """The power of ``node`` is cut while its disks write what they had cached: ``percent`` of the sectors are there, in
-    no order, and so a block may be half the new one and half the old."""
+    """Cuts the power of ``node`` while its disks flush their caches. A random ``percent`` of the cached sectors is
+    written, so a block can be half old and half new (a torn write).
+    """
 
-    percent: Annotated[float, Percent()] = 50.0
+    percent: Annotated[float, Percent(), "share of the cached sectors that is written"] = 50.0
     name: ClassVar[str] = "power-off-torn"
     needs: ClassVar[tuple[str, ...]] = ("virtual time",)
     says: ClassVar[tuple[StepText, ...]] = (
@@ -94,9 +100,9 @@ class PowerOffTorn(PowerOff):
         cluster.machine(self.node).tear_writes(self.percent / 100)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        told = super().confirm(cluster, since_ns)
+        evidence = super().confirm(cluster, since_ns)
         torn = next(event.data for event in cluster.log.events() if event.t_ns >= since_ns
                     and is_event("disk.torn", self.node)(event))
         if not torn["written"]:
             raise FaultError(f"not confirmed: the disks of {self.node} had nothing in their caches")
-        return {**told, "sectors_written": torn["written"], "sectors_lost": torn["lost"]}
+        return {**evidence, "sectors_written": torn["written"], "sectors_lost": torn["lost"]}

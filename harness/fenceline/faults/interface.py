@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.claims import Claim, guest_claim
 from fenceline.faults.network import NetworkCut
-from fenceline.faults.node import reach
+from fenceline.faults.node import prepare_for_heal
 from fenceline.faults.parameters import Choice
 from fenceline.faults.step_text import StepText
 from fenceline.model.addressing import address, device
@@ -62,7 +62,7 @@ class InterfaceDown(NetworkCut):
         return {"cable": "in", **super().confirm(cluster, since_ns)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if self.node not in cluster.topology.nodes or not reach(cluster, self.node):
+        if self.node not in cluster.topology.nodes or not prepare_for_heal(cluster, self.node):
             return  # one that was fenced for it boots with its interfaces up
         plugged = cluster.topology.networks_of(self.node)
         for network in self.networks:

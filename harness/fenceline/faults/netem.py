@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults.base import fault
-from fenceline.faults.node import wait_running
+from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Number, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.faults.sampling_error import SIGMAS, by_chance, enough
@@ -98,7 +98,7 @@ class _Netem(NodeTraffic):
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.fabric.unshape(self.node, self.network, self._discipline)
         # a machine that is off, hangs or was rebooted has lost it, or is switched on without it
-        if wait_running(cluster, self.node):
+        if is_up_after_boot(cluster, self.node):
             card = device(cluster.topology, self.node, self.network)
             cluster.session(self.node).run(f"tc qdisc show dev {card} root | grep -qw netem || exit 0; "
                                            f"tc qdisc del dev {card} root", within=20)
@@ -106,7 +106,7 @@ class _Netem(NodeTraffic):
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._is_shaped(cluster):
             raise FaultError(f"netem is still on the port of {self.node} in {self.network}")
-        if not wait_running(cluster, self.node):
+        if not is_up_after_boot(cluster, self.node):
             return {"netem": "gone with the machine"}
         card = device(cluster.topology, self.node, self.network)
         if "netem" in cluster.session(self.node).run(["tc", "qdisc", "show", "dev", card], within=20).out:

@@ -10,9 +10,9 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import TimeLimited, OnCluster, fault
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import wait_running
+from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Seconds
-from fenceline.faults.process import ages_of
+from fenceline.faults.hang import process_ages
 from fenceline.faults.step_text import StepText
 from fenceline.machines.packets import Drop, Packets
 from fenceline.model import common_impacts
@@ -108,7 +108,7 @@ class NfsRestart(TimeLimited, _ServerFault):
         ages: list[int] = []
 
         def is_young() -> bool:
-            ages[:] = ages_of(cluster, self._server(cluster), "nfsd")
+            ages[:] = process_ages(cluster, self._server(cluster), "nfsd")
             return not any(age > (cluster.clock.now_ns() - since_ns) / 1e9 + 1 for age in ages)
         cluster.poll(is_young, _NOTICED, "every nfsd that is older than the fault to end", FaultError)
         if ages and self.seconds >= 1:
@@ -117,7 +117,7 @@ class NfsRestart(TimeLimited, _ServerFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         """It comes back by itself; whoever can't wait starts it."""
-        if wait_running(cluster, self._server(cluster)):
+        if is_up_after_boot(cluster, self._server(cluster)):
             cluster.session(self._server(cluster)).run(
                 f"pgrep -x nfsd >/dev/null || {nfs.start_command(cluster.topology.storage.nfs)}", within=30)
 
@@ -214,7 +214,7 @@ class NfsStale(_ServerFault):
         return {"clients": dict(seen)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if wait_running(cluster, self._server(cluster)):  # one that is off boots with its exports as they were
+        if is_up_after_boot(cluster, self._server(cluster)):  # one that is off boots with its exports as they were
             self._export(cluster, 0)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:

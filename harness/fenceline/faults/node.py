@@ -1,4 +1,4 @@
-"""Faults of a whole node: power-off, hang, panic. All from outside the guest."""
+"""Base classes and helpers for faults that target one machine."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Node", "outside: the machine's driver", "the machine is resumed, or switched on")
+FAMILY = ("Node", "from outside, through the machine driver", "the machine is resumed or switched on")
 
-_SILENCE = 1.0  # s without the agent's tick (4 a second) that proves that a guest is not scheduled
+_SILENCE_S = 1.0  # the agent ticks 4 times a second, so this much silence proves that the guest is not running
 
 
-def no_ticks(cluster: ClusterHandle, node: str, seconds: float = _SILENCE) -> None:
-    """Returns when ``node``'s agent has been silent for ``seconds``.
+def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = _SILENCE_S) -> None:
+    """Wait until a node's agent has sent no tick for ``seconds``.
 
     Raises:
-        FaultError: it ticked on for three times as long.
+        FaultError: If the agent is still ticking after three tries.
     """
     since_ns = cluster.clock.now_ns()
     for _ in range(3):
@@ -36,63 +36,61 @@ def no_ticks(cluster: ClusterHandle, node: str, seconds: float = _SILENCE) -> No
             tick, _ = cluster.log.wait_for(is_event("tick", node), seconds, f"a tick of {node}", since_ns)
         except Timeout:
             return
-        since_ns = tick.t_ns + 1  # in virtual time it still is that instant
+        since_ns = tick.t_ns + 1  # in virtual time the clock has not advanced since that tick
     raise FaultError(f"not confirmed: {node}'s agent still runs")
 
 
-def wait_tick(cluster: ClusterHandle, node: str, within: float) -> float:
-    """Waits until ``node``'s agent is heard again; returns the seconds waited.
+def wait_for_tick(cluster: ClusterHandle, node: str, within: float) -> float:
+    """Wait for the next tick of a node's agent, and return the seconds waited.
 
     Raises:
-        FaultError: it was not.
+        FaultError: If there is none in ``within`` seconds.
     """
     return wait_for_event(cluster, is_event("tick", node), within, f"a tick of {node}'s agent", cluster.clock.now_ns())
 
 
-def wait_back(cluster: ClusterHandle, node: str) -> float:
-    """Waits until ``node``'s agent is heard and SSH answers; returns the seconds waited for the agent.
+def wait_until_reachable(cluster: ClusterHandle, node: str) -> float:
+    """Wait until a node's agent ticks and SSH answers, and return the seconds waited for the agent.
 
     Raises:
-        FencelineError: either does not come.
+        FencelineError: If either takes longer than a boot may.
     """
-    waited = wait_tick(cluster, node, cluster.boot_deadline)
+    waited = wait_for_tick(cluster, node, cluster.boot_deadline)
     cluster.session(node).wait(cluster.boot_deadline)
     return waited
 
 
 def switch_on(cluster: ClusterHandle, node: str) -> None:
-    """Switches ``node`` on if it is off."""
+    """Switch a node on if it is off."""
     if cluster.machine(node).power() is Power.OFF:
         cluster.power_on(node)
 
 
-def was_off(cluster: ClusterHandle, node: str, since_ns: int) -> bool:
-    """Whether ``node`` lost its power since then: it was fenced for what was done to it."""
+def lost_power_since(cluster: ClusterHandle, node: str, since_ns: int) -> bool:
+    """Return whether a node has lost power since ``since_ns``, which usually means that it was fenced."""
     return any(is_event("power.off", node)(event) for event in cluster.log.events() if event.t_ns >= since_ns)
 
 
-def wait_booted(cluster: ClusterHandle, node: str, since_ns: int, later: float = 0.0) -> float:
-    """Waits until ``node``'s agent has been started since then, which may take ``later`` seconds longer than usual;
-    returns the seconds waited.
+def wait_for_boot(cluster: ClusterHandle, node: str, since_ns: int, extra_s: float = 0.0) -> float:
+    """Wait until a node's agent has started since ``since_ns``, and return the seconds waited.
 
     Raises:
-        FaultError: it was not.
+        FaultError: If that takes more than ``extra_s`` seconds longer than a boot may.
     """
-    return wait_for_event(cluster, is_event("agent.start", node), later + cluster.boot_deadline, f"{node} to boot again",
+    return wait_for_event(cluster, is_event("agent.start", node), extra_s + cluster.boot_deadline, f"{node} to boot again",
                     since_ns)
 
 
 def start_component(cluster: ClusterHandle, node: str, component: str) -> bool:
-    """Starts ``component`` alone, where all of the cluster software was stopped; one that runs goes on. Returns whether
-    it could be."""
+    """Start one systemd unit of the cluster software, unless it is running, and return whether that succeeded."""
     return cluster.session(node).run(["systemctl", "start", f"{component}.service"], within=60, check=False).ok
 
 
-def wait_running(cluster: ClusterHandle, node: str) -> bool:
-    """Whether ``node`` runs. One that does may be booting, after having been fenced: SSH is waited for.
+def is_up_after_boot(cluster: ClusterHandle, node: str) -> bool:
+    """Return whether a node is running. If it is, wait for SSH, because it may be booting after it was fenced.
 
     Raises:
-        FencelineError: it does not boot in its time.
+        FencelineError: If it does not boot in time.
     """
     if not cluster.is_running(node):
         return False
@@ -100,77 +98,81 @@ def wait_running(cluster: ClusterHandle, node: str) -> bool:
     return True
 
 
-def reach(cluster: ClusterHandle, node: str, later: float = 0.0) -> bool:
-    """Waits for SSH to ``node``, which may be booting, or let nobody in for ``later`` seconds; returns whether there is
-    anything to undo there. One that is off, fenced because of what was done to it, is only switched on: it boots
-    without that."""
+def prepare_for_heal(cluster: ClusterHandle, node: str, extra_s: float = 0.0) -> bool:
+    """Prepare to heal a fault inside a guest, and return whether there is anything to undo.
+
+    If the node is on, wait for SSH: it may be booting, or refuse logins for ``extra_s`` seconds. If it is off because
+    it was fenced, only switch it on, since it boots without the fault.
+    """
     power = cluster.machine(node).power()
     if power is Power.OFF:
         cluster.power_on(node)
     elif power is Power.ON:
-        cluster.session(node).wait(later + cluster.boot_deadline)
+        cluster.session(node).wait(extra_s + cluster.boot_deadline)
     return power is Power.ON
 
 
 @dataclass(frozen=True)
-class InGuest(OnNode):
-    """Something that is made by a command in ``node``, and gone when that machine was rebooted; ``holds`` says what of
-    it no other fault may touch meanwhile."""
+class GuestFault(OnNode):
+    """Base class of faults that a command injects inside ``node``, and that a reboot undoes.
 
-    holds: ClassVar[str] = ""
+    ``claimed_resource`` names the part of the guest that no other fault may change meanwhile.
+    """
+
+    claimed_resource: ClassVar[str] = ""
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({guest_claim(self.holds or f"what {self.name} does", self.node)})
+        return frozenset({guest_claim(self.claimed_resource or f"the effect of {self.name}", self.node)})
 
-    def _run(self, cluster: ClusterHandle, line: str, within: float = 20.0) -> str:
-        return cluster.session(self.node).run(line, within=within).out
+    def _run(self, cluster: ClusterHandle, command: str, within: float = 20.0) -> str:
+        return cluster.session(self.node).run(command, within=within).out
 
-    def _undo(self, cluster: ClusterHandle) -> str:
-        """The command that undoes it, and that may be repeated."""
+    def _undo_command(self, cluster: ClusterHandle) -> str:
+        """Return an idempotent shell command that undoes the fault."""
         raise NotImplementedError
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if reach(cluster, self.node):
-            self._run(cluster, self._undo(cluster), 30)
+        if prepare_for_heal(cluster, self.node):
+            self._run(cluster, self._undo_command(cluster), 30)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        waited = wait_back(cluster, self.node)
-        return {"waited_s": round(waited, 3), **self._gone(cluster)}
+        waited = wait_until_reachable(cluster, self.node)
+        return {"waited_s": round(waited, 3), **self._confirm_undone(cluster)}
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        """What shows that it is undone.
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
+        """Return evidence that the fault is undone.
 
         Raises:
-            FaultError: it is not.
+            FaultError: If it is not.
         """
         raise NotImplementedError
 
 
 @dataclass(frozen=True)
-class NodeFault(OnNode):
-    """Something that becomes of the machine itself; healed when its agent is heard again."""
+class MachineFault(OnNode):
+    """Base class of faults of the machine itself. They count as healed when its agent ticks again."""
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({power_claim(self.node)})
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return {"waited_s": round(wait_tick(cluster, self.node, cluster.boot_deadline), 3)}
+        return {"waited_s": round(wait_for_tick(cluster, self.node, cluster.boot_deadline), 3)}
 
 
-#: Whatever a machine is off for, this is said of it.
+#: The heal step of every fault that leaves a machine off.
 SWITCHED_ON = (StepText("<node> is switched on"),)
-#: What it costs is shown for a machine of each kind.
-_ANY_MACHINE = tuple(f"node={{{role}}}" for role in (
+#: One sample for each kind of machine.
+_EVERY_KIND_OF_MACHINE = tuple(f"node={{{role}}}" for role in (
     "active", "standby", "storage-host", "quorum-device", "real-server", "client"))
 
 
 @fault
 @dataclass(frozen=True)
-class PowerOff(NodeFault):
-    """The power of ``node`` is cut: nothing is flushed."""
+class PowerOff(MachineFault):
+    """Cuts the power of ``node``. Nothing is flushed to disk."""
 
     name: ClassVar[str] = "power-off"
-    samples: ClassVar[tuple[str, ...]] = _ANY_MACHINE
+    samples: ClassVar[tuple[str, ...]] = _EVERY_KIND_OF_MACHINE
     says: ClassVar[tuple[StepText, ...]] = (StepText("the power of <node> is cut"),)
     heal_says: ClassVar[tuple[StepText, ...]] = SWITCHED_ON
 
@@ -179,20 +181,24 @@ class PowerOff(NodeFault):
 
     @staticmethod
     def heal_other(cluster: ClusterHandle, node: str) -> bool:
-        """Switches ``node`` on where something else left it off: a fencing, a power cut of all. Returns whether it was
-        off; somebody may have been quicker: who boots first fences the others, and so switches them on (seen)."""
+        """Switch on a node that something else left off, such as fencing or a power cut of all nodes.
+
+        Returns:
+            Whether the node has ever been off. It may already be on again, because the first node to boot fences the
+            others, which switches them on.
+        """
         if cluster.machine(node).power() is Power.OFF:
             cluster.power_on(node)
-            wait_tick(cluster, node, cluster.boot_deadline)
+            wait_for_tick(cluster, node, cluster.boot_deadline)
         return any(event.kind == "power.off" and event.node == node for event in cluster.log.events())
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).power_off()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        wait_for_event(cluster, is_event("power.off", self.node), 5, f"the end of {self.node}'s power", since_ns)
-        no_ticks(cluster, self.node)
-        return {"agent": f"silent for {_SILENCE:g} s"}
+        wait_for_event(cluster, is_event("power.off", self.node), 5, f"{self.node} to lose power", since_ns)
+        confirm_silent(cluster, self.node)
+        return {"agent": f"silent for {_SILENCE_S:g} s"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         switch_on(cluster, self.node)
@@ -201,7 +207,7 @@ class PowerOff(NodeFault):
 @fault
 @dataclass(frozen=True)
 class Panic(PowerOff):
-    """The kernel of ``node`` panics and stays dead."""
+    """Makes the kernel of ``node`` panic. The node does not reboot by itself."""
 
     name: ClassVar[str] = "panic"
     needs: ClassVar[tuple[str, ...]] = ("panic",)
@@ -218,32 +224,33 @@ class Panic(PowerOff):
 
 @fault
 @dataclass(frozen=True)
-class Hang(NodeFault):
-    """The CPUs of ``node`` stop; healing lets it wake up where it was. Where SBD fences, the watchdog goes on, as that
-    of a server does, and resets it."""
+class Hang(MachineFault):
+    """Pauses the CPUs of ``node``. Healing resumes it where it stopped. With SBD fencing, the watchdog keeps running
+    and resets the node, as a hardware watchdog would.
+    """
 
     name: ClassVar[str] = "hang"
-    samples: ClassVar[tuple[str, ...]] = _ANY_MACHINE
+    samples: ClassVar[tuple[str, ...]] = _EVERY_KIND_OF_MACHINE
     says: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs"),)
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> wakes up"),)
 
     def costs(self, topology: Topology) -> Impact:
         return common_impacts.machine_lost(topology, self.node)
 
-    def _watchdog(self, cluster: ClusterHandle) -> float:
-        """After how long (s) its watchdog resets it; 0: it has none, or one that does not fire."""
-        topology, dead = cluster.topology, cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else ()
+    def _watchdog_timeout_s(self, cluster: ClusterHandle) -> float:
+        """Return the seconds after which the watchdog resets the node, or 0 if it has no working watchdog."""
+        topology, dead_watchdogs = cluster.topology, cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else ()
         if SBD not in topology.fencing.devices or self.node not in topology.cluster_nodes or any(
-                self.node in one.fault.targets for one in dead):
+                self.node in active.fault.targets for active in dead_watchdogs):
             return 0.0
         return topology.fencing.sbd.watchdog_timeout
 
     def inject(self, cluster: ClusterHandle) -> None:
-        cluster.machine(self.node).pause(self._watchdog(cluster))
+        cluster.machine(self.node).pause(self._watchdog_timeout_s(cluster))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
-        no_ticks(cluster, self.node, 0.6)
+        confirm_silent(cluster, self.node, 0.6)
         return {"agent": "silent for 0.6 s"}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -251,5 +258,5 @@ class Hang(NodeFault):
         if machine.power() is Power.PAUSED:
             machine.resume()
         elif machine.power() is Power.OFF:
-            # it was fenced in its sleep: whole again means switched on again
+            # The node was fenced while it was paused.
             cluster.power_on(self.node)

@@ -1,4 +1,4 @@
-"""Faults of power distribution units. Made at the virtual unit."""
+"""Faults of power distribution units (PDUs), injected in the virtual PDU."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Fencing, power distribution units", "outside: in the virtual unit", "the unit behaves again")
+FAMILY = ("Fencing, power distribution units", "from outside, in the virtual PDU", "the PDU answers again")
 
-_PATIENCE = 1.0  # s that an answer may take
+_SNMP_TIMEOUT_S = 1.0
 
 
 @fault
 @dataclass(frozen=True)
 class PduDead(OnCluster):
-    """The power distribution unit ``unit`` answers nobody; what is plugged into it keeps its power."""
+    """Makes the power distribution unit ``unit`` stop answering SNMP requests. Its outlets stay powered."""
 
     unit: Unit
     name: ClassVar[str] = "pdu-dead"
@@ -46,14 +46,14 @@ class PduDead(OnCluster):
         return frozenset({Claim(f"the power distribution unit {self.unit}")})
 
     def costs(self, topology: Topology) -> Impact:
-        plugged = topology.fencing.pdus[self.unit].outlets.values() if self.unit in topology.fencing.pdus else ()
-        return reduce(or_, (common_impacts.fence_device_failed(topology, node, self.unit) for node in sorted(set(plugged))), Impact())
+        powered_nodes = topology.fencing.pdus[self.unit].outlets.values() if self.unit in topology.fencing.pdus else ()
+        return reduce(or_, (common_impacts.fence_device_failed(topology, node, self.unit) for node in sorted(set(powered_nodes))), Impact())
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.pdus.kill(self.unit, True)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        if self._states(cluster) is not None:
+        if self._outlet_states(cluster) is not None:
             raise FaultError(f"not confirmed: {self.unit} still answers")
         return {"snmp": "no answer"}
 
@@ -61,23 +61,23 @@ class PduDead(OnCluster):
         cluster.pdus.kill(self.unit, False)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        states = self._states(cluster)
+        states = self._outlet_states(cluster)
         if states is None:
             raise FaultError(f"{self.unit} does not answer")
         return {"outlets": states}
 
-    def _states(self, cluster: ClusterHandle) -> dict[str, int] | None:
-        """The state of each outlet (1: on, 2: off), as a client of the unit is told; None where nobody answers."""
-        found = {}
+    def _outlet_states(self, cluster: ClusterHandle) -> dict[str, int] | None:
+        """Query the state of each outlet over SNMP (1: on, 2: off). Return None if the PDU does not answer."""
+        states = {}
         topology = cluster.topology
-        own = str(harness_address(topology, topology.networks_with("management")[0]))
-        with cluster.fabric.udp_socket(own, 0) as sock:
-            sock.settimeout(_PATIENCE)
+        harness_ip = str(harness_address(topology, topology.networks_with("management")[0]))
+        with cluster.fabric.udp_socket(harness_ip, 0) as sock:
+            sock.settimeout(_SNMP_TIMEOUT_S)
             for outlet in topology.fencing.pdus[self.unit].outlets:
                 try:
                     sock.sendto(snmp.request(outlet, cluster.bmc_password, (*pdu.STATE, outlet)),
                                 (str(pdu_address(topology, self.unit)), pdu.PORT))
-                    found[str(outlet)] = snmp.value_in(sock.recv(4096))
+                    states[str(outlet)] = snmp.value_in(sock.recv(4096))
                 except (OSError, ValueError):
                     return None
-        return found
+        return states

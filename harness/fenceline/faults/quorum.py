@@ -10,7 +10,7 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import wait_running
+from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Count, Pinged
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
@@ -87,7 +87,7 @@ class QuorumDeviceStop(OnCluster):
         device = getattr(cluster.topology.stack.quorum, "device", None)
         if device is None:
             raise FaultError(f"{cluster.topology.name} has no quorum device")
-        if wait_running(cluster, device):
+        if is_up_after_boot(cluster, device):
             cluster.session(device).run(["systemctl", action, "corosync-qnetd.service"], within=40)
 
     def costs(self, topology: Topology) -> Impact:

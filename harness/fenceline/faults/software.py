@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import ClusterError, FaultError, MachineError, CommandIgnored
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import reach, start_component, switch_on, was_off
+from fenceline.faults.node import prepare_for_heal, start_component, switch_on, lost_power_since
 from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import common_impacts
@@ -53,7 +53,7 @@ class _Software:
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_stopped(cluster, self.targets, since_ns)
-        fenced = [node for node in self.targets if was_off(cluster, node, since_ns)]
+        fenced = [node for node in self.targets if lost_power_since(cluster, node, since_ns)]
         return {"stopped": list(self.targets)} | ({"fenced_for_it": fenced} if fenced else {})
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -91,7 +91,7 @@ def start(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
 def _is_gone(cluster: ClusterHandle, node: str, processes: str, since_ns: int) -> bool:
     """Whether none of the ``processes``, a pattern for pgrep -x, runs on ``node``, or did at some time since then, as
     the node was off."""
-    return was_off(cluster, node, since_ns) or _runs(cluster, node, processes) is False
+    return lost_power_since(cluster, node, since_ns) or _runs(cluster, node, processes) is False
 
 
 def _runs(cluster: ClusterHandle, node: str, processes: str) -> bool | None:
@@ -242,7 +242,7 @@ class ComponentStop(OnNode, _Software):
         return {"component": "gone"} if cluster.is_running(self.node) else {"node": "was fenced for it"}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if reach(cluster, self.node):
+        if prepare_for_heal(cluster, self.node):
             if self.how == "kill":
                 cluster.session(self.node).run(f"systemctl unmask --runtime --quiet {self.component}.service; "
                                                f"systemctl reset-failed {self.component}.service || :", within=20)

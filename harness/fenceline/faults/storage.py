@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, OneShot
-from fenceline.faults.node import InGuest, wait_running, was_off
+from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
@@ -85,12 +85,12 @@ class TargetStop(OnCluster):
         return {"sessions": seen, "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if wait_running(cluster, cluster.topology.storage.iscsi.target):
+        if is_up_after_boot(cluster, cluster.topology.storage.iscsi.target):
             self._switch(cluster, True)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         for node in _initiators(cluster):
-            wait_running(cluster, node)
+            is_up_after_boot(cluster, node)
 
         def is_back() -> bool:
             return all("LOGGED_IN" in session_states(cluster, node) for node in _initiators(cluster))
@@ -99,10 +99,10 @@ class TargetStop(OnCluster):
 
 
 @dataclass(frozen=True)
-class _Session(InGuest):
+class _Session(GuestFault):
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         cluster.poll(lambda: "LOGGED_IN" in session_states(cluster, self.node), _BACK,
                      f"{self.node} to be logged in again", FaultError)
         return {"sessions": session_states(cluster, self.node)}
@@ -115,7 +115,7 @@ class SessionLogout(_Session):
 
     name: ClassVar[str] = "session-logout"
     says: ClassVar[tuple[StepText, ...]] = (StepText("the iSCSI session of <node> is ended"),)
-    holds: ClassVar[str] = "the iSCSI session"
+    claimed_resource: ClassVar[str] = "the iSCSI session"
 
     def costs(self, topology: Topology) -> Impact:
         # as with the cable to the storage host, but for what else it exports
@@ -141,14 +141,14 @@ class SessionLogout(_Session):
         return True
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        if was_off(cluster, self.node, since_ns):
+        if lost_power_since(cluster, self.node, since_ns):
             return {"sessions": f"gone with {self.node}"}
         states = session_states(cluster, self.node)
         if "LOGGED_IN" in states:
             raise FaultError(f"not confirmed: {self.node} still has a session: {', '.join(states)}")
         return {"sessions": states}
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         # the disk may come back by another name: the link that the cluster mounts must follow it
         links = " ".join(f"for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
                          f"ln -sfn /dev/${{d##*/}} /dev/fenceline/{lun.name}; done;"
@@ -216,5 +216,5 @@ class SessionReset(OneShot, _Session):
                               FaultError)
         return {"connection_before": before, "connection_now": now, "waited_s": round(waited, 3)}
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return f"rm -f {_BEFORE}"

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import wait_booted
+from fenceline.faults.node import wait_for_boot
 from fenceline.faults.parameters import Text
-from fenceline.faults.power import Shutdown
+from fenceline.faults.restart import Shutdown
 from fenceline.faults.step_text import StepText
 from fenceline.faults.software import start, wait_joined
 from fenceline.model import common_impacts
@@ -43,7 +43,7 @@ class Upgrade(Shutdown):
         off = super().confirm(cluster, since_ns)
         promised = cluster.upgrade(self.node)
         cluster.power_on(self.node)
-        booted = wait_booted(cluster, self.node, since_ns)
+        booted = wait_for_boot(cluster, self.node, since_ns)
         session = cluster.session(self.node)
         session.wait(cluster.boot_deadline)
         told = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()

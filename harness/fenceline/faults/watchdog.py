@@ -1,4 +1,4 @@
-"""A watchdog that does not fire. Made in the guest, in the watchdog that SBD holds open."""
+"""A watchdog that does not fire, injected inside the guest through the device that SBD holds open."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
-from fenceline.faults.node import InGuest
+from fenceline.faults.node import GuestFault
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
 
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = (
-    "Fencing, watchdog", "inside: by way of the watchdog that SBD has open",
-    "the timeout is set back; a reset does it too")
+    "Fencing, watchdog", "inside the guest, through the watchdog device that SBD holds open",
+    "the watchdog timeout is restored; a reset also restores it")
 
-_NEVER = 65535  # s; the most that softdog takes: 18 hours
-# A watchdog can be opened once, and SBD has it: its own open file is borrowed by pidfd_getfd(2), number 438. The
-# ioctls are those of linux/watchdog.h. Prints the timeout that the kernel then has (s); 0 is for only asking, and
-# prints nothing where no SBD has a watchdog
-_TIMEOUT = """\
+_MAX_TIMEOUT_S = 65535  # 18 hours, the maximum of softdog
+# A watchdog device can be opened only once, so the script borrows SBD's descriptor with pidfd_getfd(2), system call
+# 438. The ioctls are from linux/watchdog.h. The argument is the new timeout in seconds, or 0 to only read it. The
+# script prints the resulting timeout, or nothing if SBD has no watchdog open.
+_TIMEOUT_SCRIPT = """\
 import ctypes, fcntl, glob, os, struct, sys
 wanted = int(sys.argv[1])
 libc = ctypes.CDLL(None, use_errno=True)
@@ -50,59 +50,63 @@ for link in glob.glob("/proc/[0-9]*/fd/*"):
 
 @fault
 @dataclass(frozen=True)
-class FenceWatchdogDead(InGuest):
-    """The watchdog of ``node`` does not fire, whoever stops feeding it."""
+class FenceWatchdogDead(GuestFault):
+    """Keeps the watchdog of ``node`` from firing, even if SBD stops feeding it."""
 
     name: ClassVar[str] = "fence-watchdog-dead"
-    # never drawn: with SBD the others wait for this watchdog and nothing else: it is a fencing device that lies
+    # Excluded from chaos: with SBD the other nodes rely on this watchdog alone, so the fault is equivalent to a fence
+    # device that reports false success.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("the watchdog of <node> will not fire any more",
              given="the watchdog of <node> does not fire"),
     )
-    holds: ClassVar[str] = "the watchdog"
+    claimed_resource: ClassVar[str] = "the watchdog"
     needs: ClassVar[tuple[str, ...]] = ("watchdog", "guest module softdog")
 
     def costs(self, topology: Topology) -> Impact:
-        # who sends a pill goes by the time that it takes, not by what came of it: it goes on
+        # The sender of a poison pill waits for a fixed time and never checks the result, so the cluster carries on.
         return Impact()
 
-    def _timeout(self, cluster: ClusterHandle, wanted: int = 0) -> int:
-        """The timeout that the node's kernel has (s), after ``wanted`` was set; 0 where SBD has no watchdog."""
-        done = cluster.session(self.node).run(["python3", "-S", "-", str(wanted)], within=20, text=_TIMEOUT)
-        return int(done.out or 0)
+    def _set_and_read_timeout_s(self, cluster: ClusterHandle, new_timeout_s: int = 0) -> int:
+        """Set the watchdog timeout unless ``new_timeout_s`` is 0. Return the kernel's timeout, or 0 if SBD has no
+        watchdog.
+        """
+        result = cluster.session(self.node).run(["python3", "-S", "-", str(new_timeout_s)], within=20, text=_TIMEOUT_SCRIPT)
+        return int(result.out or 0)
 
-    def _own(self, cluster: ClusterHandle) -> int:
+    def _configured_timeout_s(self, cluster: ClusterHandle) -> int:
         sbd = cluster.topology.fencing.sbd
         if sbd is None:
             raise FaultError(f"{cluster.topology.name} is not fenced by sbd: its nodes have no watchdog")
         return int(sbd.watchdog_timeout)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._own(cluster)
-        if not self._timeout(cluster, _NEVER):
+        self._configured_timeout_s(cluster)
+        if not self._set_and_read_timeout_s(cluster, _MAX_TIMEOUT_S):
             raise FaultError(f"no SBD on {self.node} has a watchdog open")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        found = self._timeout(cluster)
-        if found < _NEVER:
-            raise FaultError(f"not confirmed: the watchdog of {self.node} fires after {found} s")
-        return {"watchdog_fires_after_s": found}
+        timeout_s = self._set_and_read_timeout_s(cluster)
+        if timeout_s < _MAX_TIMEOUT_S:
+            raise FaultError(f"not confirmed: the watchdog of {self.node} fires after {timeout_s} s")
+        return {"watchdog_fires_after_s": timeout_s}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        super().heal(cluster)  # it may have been switched off for good
+        super().heal(cluster)  # switches the node on if it was left off
         cluster.session(self.node).wait(cluster.boot_deadline)
-        self._timeout(cluster, self._own(cluster))  # one that was reset meanwhile has it again already, or will
+        # harmless if a reset has already restored the timeout
+        self._set_and_read_timeout_s(cluster, self._configured_timeout_s(cluster))
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return "true"
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        wanted, seen = self._own(cluster), []
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
+        configured_s, last_timeout = self._configured_timeout_s(cluster), []
 
-        def is_back() -> bool:
-            seen[:] = [self._timeout(cluster)]
-            return seen[0] == wanted
-        cluster.poll(is_back, cluster.boot_deadline, f"the watchdog of {self.node} to fire after {wanted} s again",
+        def is_restored() -> bool:
+            last_timeout[:] = [self._set_and_read_timeout_s(cluster)]
+            return last_timeout[0] == configured_s
+        cluster.poll(is_restored, cluster.boot_deadline, f"the watchdog of {self.node} to fire after {configured_s} s again",
                      FaultError)
-        return {"watchdog_fires_after_s": seen[0]}
+        return {"watchdog_fires_after_s": last_timeout[0]}

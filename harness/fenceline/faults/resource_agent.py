@@ -1,5 +1,4 @@
-"""Services that don't do what the cluster tells them: whose start or stop fails or takes its time, and whose mount is
-kept busy by something that the cluster knows nothing of. Made in the guest."""
+"""Faults of a service's start and stop actions: a resource agent that fails or is slow, and a busy mount."""
 
 from __future__ import annotations
 
@@ -11,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import InGuest
+from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Seconds, Service
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
@@ -22,34 +21,37 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
+# The title is also this family's key in chaos profiles, so it cannot be reworded.
 FAMILY = (
-    "Services that don't do what they are told", "inside",
-    "the agent is its own again, what kept the mount busy is killed; a reboot does it too")
+    "Services that don't do what they are told", "inside the guest",
+    "the resource agent is restored, or the process that holds the mount is killed; a reboot does the same")
 
 _ACTIONS = ("start", "stop")
-_PROBED = 42  # what the agent in the other's place ends with when it is only asked whether it is there
-_PATIENCE = 2  # s that a probe waits for an agent that takes its time
-_KILLED = 5.0  # s that an agent needs to find and kill a process that keeps a mount busy
+_WRAPPER_STATUS = 42  # exit status of the wrapper for the probe action, "fenceline"
+_PROBE_TIMEOUT_S = 2  # time that a probe waits for a slow agent
+_KILL_HOLDER_S = 5.0  # time that an agent needs to find and kill a process that keeps a mount busy
 
 
 @dataclass(frozen=True)
-class _Agent(InGuest):
-    """Another program in the place of the agent of ``service``'s daemon, by a bind mount: a reboot takes it away. Not a
-    fault of its own."""
+class _AgentFault(GuestFault):
+    """Base class of faults that replace a service's resource agent with a wrapper.
+
+    The wrapper is bind-mounted over the agent, so a reboot removes it.
+    """
 
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<service> does what it is told again on <node>"),)
 
     service: Service
-    action: Annotated[str, Choice(_ACTIONS)] = "stop"
+    action: Annotated[str, Choice(_ACTIONS), "the agent's action"] = "stop"
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the agent of {self.service}", self.node)})
 
     def _effect(self) -> str:
-        """What becomes of the action, in shell; $r is what the program would end with."""
+        """Return the shell code that the wrapper runs for the action. ``$r`` is the exit status to fail with."""
         raise NotImplementedError
 
-    def _file(self, cluster: ClusterHandle) -> str:
+    def _agent_path(self, cluster: ClusterHandle) -> str:
         settings = cluster.topology.services.get(self.service)
         has_agents = settings is not None and not cluster.topology.stack.runs_everywhere
         file = agent_file(settings) if has_agents else None
@@ -62,58 +64,58 @@ class _Agent(InGuest):
     def _folder(self) -> str:
         return f"/run/fenceline-agent-{self.service}"
 
-    def _program(self, file: str, topology: Topology) -> str:
-        # Pacemaker says which of the agent's resources it means; where nobody does, the agent has only one. What a
-        # cluster's own configuration calls it is not known: all that have this agent fail
-        which = "*" if topology.stack.runs_own_configuration else f"{self.service}-daemon*|{self.service}-resource*"
+    def _wrapper_script(self, file: str, topology: Topology) -> str:
+        # Pacemaker passes the resource's name; under other stacks an agent has only one resource. If the cluster runs a
+        # user's own configuration, the name is unknown, so all resources with this agent are affected.
+        resource_pattern = "*" if topology.stack.runs_own_configuration else f"{self.service}-daemon*|{self.service}-resource*"
         return f"""#!/bin/sh
 case ${{OCF_RESOURCE_INSTANCE:-{self.service}-daemon}} in
-{which})
+{resource_pattern})
     case $1 in
     {self.action}) r=1; {self._effect()} ;;
-    fenceline) r={_PROBED}; {self._effect()}; exit {_PROBED} ;;
+    fenceline) r={_WRAPPER_STATUS}; {self._effect()}; exit {_WRAPPER_STATUS} ;;
     esac ;;
 esac
 exec {self._folder}/{file.rpartition("/")[2]} "$@"
 """
 
     def inject(self, cluster: ClusterHandle) -> None:
-        file, folder = self._file(cluster), self._folder
-        program = shlex.quote(self._program(file, cluster.topology))
-        done = cluster.session(self.node).run(
+        file, folder = self._agent_path(cluster), self._folder
+        wrapper = shlex.quote(self._wrapper_script(file, cluster.topology))
+        result = cluster.session(self.node).run(
             f"! grep -q ' {file} ' /proc/mounts || exit 3; mkdir -p {folder} && cp -p {file} {folder}/ && "
-            f"printf %s {program} > {folder}/program && chmod 755 {folder}/program && "
+            f"printf %s {wrapper} > {folder}/program && chmod 755 {folder}/program && "
             f"mount --bind {folder}/program {file}", within=20, check=False)
-        if not done.ok:
-            raise FaultError(f"the agent of {self.service} on {self.node} has such a fault already" if done.status == 3
-                             else f"the agent of {self.service} on {self.node} can't be replaced: {done.err.strip()}")
+        if not result.ok:
+            raise FaultError(f"the agent of {self.service} on {self.node} has such a fault already" if result.status == 3
+                             else f"the agent of {self.service} on {self.node} can't be replaced: {result.err.strip()}")
 
     def _probe(self, cluster: ClusterHandle) -> tuple[int, float]:
-        """How the agent ends, and after how long (s), when it is asked for what only ours knows."""
-        asked = f"timeout {_PATIENCE} {self._file(cluster)} fenceline >/dev/null 2>&1"
-        out = self._run(cluster, f"B=$(date +%s%N); {asked}; echo $? $(($(date +%s%N) - B))").split()
-        return int(out[0]), int(out[1]) / 1e9
+        """Call the agent with an action that only the wrapper knows. Return the exit status and the seconds taken."""
+        command = f"timeout {_PROBE_TIMEOUT_S} {self._agent_path(cluster)} fenceline >/dev/null 2>&1"
+        fields = self._run(cluster, f"B=$(date +%s%N); {command}; echo $? $(($(date +%s%N) - B))").split()
+        return int(fields[0]), int(fields[1]) / 1e9
 
-    def _undo(self, cluster: ClusterHandle) -> str:
-        file = self._file(cluster)
+    def _undo_command(self, cluster: ClusterHandle) -> str:
+        file = self._agent_path(cluster)
         return f"! grep -q ' {file} ' /proc/mounts || umount -l {file} || exit 1; rm -rf {self._folder}"
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        with contextlib.suppress(FencelineError):  # what the cluster has given up it takes up again when it is told to
+        with contextlib.suppress(FencelineError):  # the cluster retries a failed resource only after a cleanup
             cluster.stack.cleanup()
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
-        if status in (_PROBED, 124):
-            raise FaultError(f"the agent of {self.service} on {self.node} is still not its own")
+        if status in (_WRAPPER_STATUS, 124):
+            raise FaultError(f"the agent of {self.service} on {self.node} is still replaced")
         return {"agent": "its own"}
 
 
 @fault
 @dataclass(frozen=True)
-class AgentFails(_Agent):
-    """The ``action`` of ``service``'s daemon fails on ``node``: its agent says so, and does nothing."""
+class AgentFails(_AgentFault):
+    """Makes the resource agent of ``service`` on ``node`` fail the ``action`` (start or stop) without performing it."""
 
     name: ClassVar[str] = "agent-fails"
     samples: ClassVar[tuple[str, ...]] = (
@@ -131,13 +133,14 @@ class AgentFails(_Agent):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
-        if status != _PROBED:
-            raise FaultError(f"not confirmed: the agent of {self.service} on {self.node} is its own (it ended with "
-                             f"{status} after {seconds:.2f} s)")
+        if status != _WRAPPER_STATUS:
+            raise FaultError(f"not confirmed: the agent of {self.service} on {self.node} is not replaced (it exited with {status} after {seconds:.2f} s)")
         return {"agent": f"fails after {seconds:.2f} s"}
 
     def costs(self, topology: Topology) -> Impact:
-        """Whoever can't stop is fenced for it; whoever can't start does not serve it."""
+        """Return the impact: a failed stop gets the node fenced, and a failed start makes it ineligible for the
+        service.
+        """
         if self.action == "start":
             return Impact(unfit_for=frozenset({(self.service, self.node)}))
         return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
@@ -145,10 +148,10 @@ class AgentFails(_Agent):
 
 @fault
 @dataclass(frozen=True)
-class AgentSlow(_Agent):
-    """The ``action`` of ``service``'s daemon takes ``seconds`` longer on ``node``."""
+class AgentSlow(_AgentFault):
+    """Delays the ``action`` (start or stop) of the resource agent of ``service`` on ``node`` by ``seconds``."""
 
-    seconds: Annotated[float, Seconds(0.5, 600), "by which it takes longer"] = 10.0
+    seconds: Annotated[float, Seconds(0.5, 600), "extra time for the action"] = 10.0
     name: ClassVar[str] = "agent-slow"
     samples: ClassVar[tuple[str, ...]] = (
         "node={standby} service={service} action=start seconds=10",
@@ -165,13 +168,13 @@ class AgentSlow(_Agent):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
-        if status not in (_PROBED, 124) or seconds < min(self.seconds, _PATIENCE):
+        if status not in (_WRAPPER_STATUS, 124) or seconds < min(self.seconds, _PROBE_TIMEOUT_S):
             raise FaultError(f"not confirmed: the agent of {self.service} on {self.node} ended with {status} after "
                              f"{seconds:.2f} s")
-        return {"agent": "ends" if status == _PROBED else "still at it", "after_s": round(seconds, 2)}
+        return {"agent": "ends" if status == _WRAPPER_STATUS else "still at it", "after_s": round(seconds, 2)}
 
     def costs(self, topology: Topology) -> Impact:
-        """A failover takes so much longer. What takes longer than the cluster waits for has failed."""
+        """Return the impact: a slower failover, or a failed action if the delay reaches the action's timeout."""
         timeout = topology.stack.action_timeout_s
         if self.seconds < timeout:
             return Impact(slower_s=self.seconds)
@@ -180,9 +183,9 @@ class AgentSlow(_Agent):
         return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}), slower_s=timeout)
 
 
-# An open file in a message that nobody has received yet is nobody's: no look at /proc finds who has it, and the kernel
-# keeps the mount all the same, as it does for an export, a loop device or a swap file.
-_HIDDEN = """\
+# A descriptor in an unreceived socket message belongs to no process, so a search of /proc does not find it. The kernel
+# still keeps the mount busy, as it does for an export, a loop device or a swap file.
+_HIDDEN_HOLDER_SCRIPT = """\
 import os, socket, sys, time
 mine, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
 fd = os.open(sys.argv[1], os.O_RDONLY)
@@ -192,20 +195,23 @@ open(sys.argv[2], "w").write(str(os.getpid()))
 while True:
     time.sleep(3600)
 """
-# MNT_EXPIRE (umount2(2)): a mount that is in use gives EBUSY, another EAGAIN and stays where it is
-_IS_BUSY = ("import ctypes, sys; c = ctypes.CDLL(None, use_errno=True); c.umount2(sys.argv[1].encode(), 4); "
+# umount2(2) with MNT_EXPIRE fails with EBUSY on a busy mount. On an idle mount it fails with EAGAIN and leaves it
+# mounted.
+_IS_BUSY_SCRIPT = ("import ctypes, sys; c = ctypes.CDLL(None, use_errno=True); c.umount2(sys.argv[1].encode(), 4); "
             "print(ctypes.get_errno())")
 _EBUSY = 16
 
 
 @fault
 @dataclass(frozen=True)
-class MountBusy(InGuest):
-    """Something outside of the cluster keeps the mount of ``service`` on ``node`` busy: a process, which the cluster's
-    agent finds and kills, or the kernel itself, as for an export or a loop device, which it can't."""
+class MountBusy(GuestFault):
+    """Keeps the file system of ``service`` busy on ``node``, so that it cannot be unmounted. The holder is either a
+    process, which the resource agent can find and kill, or the kernel (as with an export or a loop device), which it
+    cannot.
+    """
 
-    service: Annotated[Service, "with a file system"]
-    by: Annotated[str, Choice(("process", "kernel"))] = "process"
+    service: Annotated[Service, "must have a file system"]
+    by: Annotated[str, Choice(("process", "kernel")), "what holds the mount"] = "process"
     name: ClassVar[str] = "mount-busy"
     on_serving: ClassVar[bool | None] = True
     samples: ClassVar[tuple[str, ...]] = (
@@ -235,40 +241,41 @@ class MountBusy(InGuest):
     def inject(self, cluster: ClusterHandle) -> None:
         mountpoint, pid = self._mountpoint(cluster), self._pid_file
         program = (f"sh -c 'echo $$ > {pid}; cd {mountpoint} && exec sleep 1000000'" if self.by == "process" else
-                   f"python3 -S -c {shlex.quote(_HIDDEN)} {mountpoint} {pid}")
-        done = cluster.session(self.node).run(
+                   f"python3 -S -c {shlex.quote(_HIDDEN_HOLDER_SCRIPT)} {mountpoint} {pid}")
+        result = cluster.session(self.node).run(
             f"[ ! -e {pid} ] || exit 3; mountpoint -q {mountpoint} || exit 4; cd /; rm -f {pid}; "
             f"setsid {program} </dev/null >/dev/null 2>&1 & "
             f"for i in $(seq 100); do [ -s {pid} ] && exit 0; sleep 0.05; done; exit 5", within=20, check=False)
-        if not done.ok:
+        if not result.ok:
             raise FaultError({3: f"something keeps {mountpoint} busy on {self.node} already",
                               4: f"{mountpoint} is not mounted on {self.node}"}.get(
-                                  done.status, f"nothing could be started on {self.node}: {done.err.strip()}"))
+                                  result.status, f"nothing could be started on {self.node}: {result.err.strip()}"))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         mountpoint = self._mountpoint(cluster)
-        out = self._run(cluster, f"python3 -S -c {shlex.quote(_IS_BUSY)} {mountpoint}; fuser -m {mountpoint} "
+        lines = self._run(cluster, f"python3 -S -c {shlex.quote(_IS_BUSY_SCRIPT)} {mountpoint}; fuser -m {mountpoint} "
                                  f"2>/dev/null; echo; cat {self._pid_file} 2>/dev/null").splitlines()
-        number, users, pid = [*(line.strip() for line in out), "", "", ""][:3]
-        is_seen = pid in users.split()
-        if number != str(_EBUSY) or not pid or is_seen is not (self.by == "process"):
-            raise FaultError(f"not confirmed: {mountpoint} on {self.node}: errno {number or 'none'}, used by "
+        errno, users, pid = [*(line.strip() for line in lines), "", "", ""][:3]
+        is_visible = pid in users.split()
+        if errno != str(_EBUSY) or not pid or is_visible is not (self.by == "process"):
+            raise FaultError(f"not confirmed: {mountpoint} on {self.node}: errno {errno or 'none'}, used by "
                              f"{users or 'nobody'}, kept busy by {pid or 'nobody'}")
-        return {"umount": "EBUSY", "fuser": "sees it" if is_seen else "does not see it"}
+        return {"umount": "EBUSY", "fuser": "sees it" if is_visible else "does not see it"}
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return (f"[ ! -s {self._pid_file} ] || kill -KILL $(cat {self._pid_file}) 2>/dev/null; "
                 f"rm -f {self._pid_file}")
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not cluster.session(self.node).run(f"[ ! -e {self._pid_file} ]", within=20, check=False).ok:
-            raise FaultError(f"what keeps the mount of {self.service} busy on {self.node} is still there")
+            raise FaultError(f"the process that keeps the mount of {self.service} busy on {self.node} is still running")
         return {"process": "gone"}
 
     def costs(self, topology: Topology) -> Impact:
-        """A process is killed within seconds; against the kernel the stop runs into its timeout, and the node is fenced
-        for it."""
+        """Return the impact: a process is killed within seconds, but a kernel holder makes the stop time out and gets
+        the node fenced.
+        """
         if self.by == "process":
-            return Impact(slower_s=_KILLED)
+            return Impact(slower_s=_KILL_HOLDER_S)
         return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}),
                     slower_s=topology.stack.action_timeout_s)

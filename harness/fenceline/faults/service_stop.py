@@ -1,4 +1,4 @@
-"""A service that its administrator stops: the cluster is told to keep it stopped, and does so."""
+"""A service that the administrator stops through the cluster."""
 
 from __future__ import annotations
 
@@ -18,16 +18,17 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Administration, services", "inside: the cluster's own commands", "the opposite command")
+FAMILY = ("Administration, services", "with the cluster's own commands", "the opposite command is run")
 
-_STOPPED = 60.0  # s until all of its parts have stopped
+_STOP_TIMEOUT_S = 60.0  # time until all resources of the service must have stopped
 
 
 @fault
 @dataclass(frozen=True)
 class ServiceStopped(OnCluster):
-    """The administrator has the cluster stop ``service``, and with it what depends on it; it stays so until he has it
-    started again."""
+    """Tells the cluster to stop ``service`` and everything that depends on it. It stays stopped until the fault is
+    healed.
+    """
 
     service: Service
     name: ClassVar[str] = "service-stopped"
@@ -47,8 +48,8 @@ class ServiceStopped(OnCluster):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         def is_stopped() -> bool:
-            return not any(part.nodes for part in cluster.stack.state().parts(self.service))
-        cluster.poll(is_stopped, _STOPPED, f"{self.service} to stop", FaultError)
+            return not any(resource.nodes for resource in cluster.stack.state().parts(self.service))
+        cluster.poll(is_stopped, _STOP_TIMEOUT_S, f"{self.service} to stop", FaultError)
         return {"runs_on": "no node"}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -56,5 +57,5 @@ class ServiceStopped(OnCluster):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.stack.is_switched_off(self.service):
-            raise FaultError(f"the cluster is still told to keep {self.service} stopped")
+            raise FaultError(f"the cluster is still configured to keep {self.service} stopped")
         return {"told_to_run": True}

@@ -1,4 +1,4 @@
-"""Faults of a node's resources: memory, disk space, processes, file descriptors, disk load. Made in the guest."""
+"""Resource exhaustion inside the guest: memory, disk space, disk bandwidth, processes and file descriptors."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import TimeLimited, fault
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import InGuest, reach, wait_running, wait_tick
+from fenceline.faults.node import GuestFault, prepare_for_heal, is_up_after_boot, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
@@ -21,19 +21,19 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Resources", "inside", "load is ended, files are removed, limits put back; a reboot does it too")
+FAMILY = ("Resources", "inside the guest", "the load is stopped, filler files are removed and limits are restored")
 
-_LASTING, _ENDS = Seconds(1, 600), "after which it ends by itself"
+_DURATION, _DURATION_HELP = Seconds(1, 600), "duration of the fault"
 _FILLER = ".fenceline-full"
 _LOGS = "/var/log"
-_FITS = 50.0  # % of its memory that a machine with a service and its cluster software can spare
+_SPARE_MEMORY_PERCENT = 50.0  # memory that a machine can spare while it runs a service and the cluster software
 
 
 @dataclass(frozen=True)
-class _Load(InGuest):
-    """stress-ng in a group of its own, whose number is in a file in /run: a reboot ends both."""
+class _StressLoad(GuestFault):
+    """Base class of faults that run stress-ng in its own process group. The group id is kept in a file in /run."""
 
-    holds: ClassVar[str] = "the load"
+    claimed_resource: ClassVar[str] = "the load"
 
     @property
     def _pid_file(self) -> str:
@@ -44,69 +44,71 @@ class _Load(InGuest):
                   f"setsid sh -c 'echo $$ > {self._pid_file}; exec stress-ng --quiet {arguments}' "
                   "</dev/null >/dev/null 2>&1 &")
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return (f"[ -e {self._pid_file} ] || exit 0; g=$(cat {self._pid_file}); kill -KILL -- -$g 2>/dev/null; "
                 f"for i in 1 2 3 4 5 6 7 8 9; do pgrep -g $g >/dev/null || break; sleep 0.2; done; "
                 f"rm -f {self._pid_file}")
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        out = cluster.session(self.node).run(["pgrep", "-c", "stress-ng"], within=20, check=False).out.strip()
-        if out != "0":
-            raise FaultError(f"{out} processes of stress-ng are left on {self.node}")
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
+        count = cluster.session(self.node).run(["pgrep", "-c", "stress-ng"], within=20, check=False).out.strip()
+        if count != "0":
+            raise FaultError(f"{count} processes of stress-ng are left on {self.node}")
         return {"stress-ng": "gone"}
 
 
 @fault
 @dataclass(frozen=True)
-class MemoryPressure(TimeLimited, _Load):
-    """``percent`` of the memory of ``node`` is taken, and touched again and again; too much calls the OOM killer."""
+class MemoryPressure(TimeLimited, _StressLoad):
+    """Allocates ``percent`` of the memory of ``node`` and keeps touching it for ``seconds``. A high value triggers the
+    OOM killer.
+    """
 
-    percent: Annotated[float, Percent(), "of the machine's memory"] = 80.0
-    seconds: Annotated[float, _LASTING, _ENDS] = 60.0
+    percent: Annotated[float, Percent(), "share of the machine's memory"] = 80.0
+    seconds: Annotated[float, _DURATION, _DURATION_HELP] = 60.0
     name: ClassVar[str] = "memory-pressure"
     samples: ClassVar[tuple[str, ...]] = ("node={active} percent=30", "node={active} percent=80")
     says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the memory of <node> is taken for <seconds>"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # with what the machine itself needs the rest does not go in
-        return common_impacts.may_be_fenced(topology, self.node) if self.percent > _FITS else Impact()
+        # Above this limit, the load and the machine's own processes no longer fit into memory together.
+        return common_impacts.may_be_fenced(topology, self.node) if self.percent > _SPARE_MEMORY_PERCENT else Impact()
 
     def inject(self, cluster: ClusterHandle) -> None:
         total = int(self._run(cluster, "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
                               "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo"))
-        # written to at once: what is only read are pages of zeros, each a mapping of its own for UML's host, which ends
-        # the process beyond 65530 of them (vm.max_map_count)
+        # Write to the pages immediately. Under UML, each zero page that is only read is a separate mapping on the host,
+        # which kills the process beyond 65530 mappings (vm.max_map_count).
         self._start(cluster, f"--vm 1 --vm-keep --vm-populate --vm-bytes {total * self.percent / 100:.0f}k "
                     f"--timeout {self.seconds:.0f}s")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        seen = {}
+        evidence = {}
 
         def is_taken() -> bool:
-            out = self._run(cluster, "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "
+            output = self._run(cluster, "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "
                             "awk -v o=$(cat /run/fenceline-oom) '$1 == \"oom_kill\" {print $2 - o}' /proc/vmstat; "
-                            # one of them may have ended since it was listed
+                            # A process may have exited since pgrep listed it.
                             "for p in $(pgrep stress-ng); do cat /proc/$p/status 2>/dev/null; done "
                             "| awk '/^Rss(Anon|Shmem):/ {print $2}'")
-            total, killed, *taken = (int(word) for word in out.split())
-            seen.update(total_kib=total, taken_kib=sum(taken), oom_kills=killed)
-            # more than there is ends in the kernel killing somebody: also an effect
+            total, killed, *taken = (int(number) for number in output.split())
+            evidence.update(total_kib=total, taken_kib=sum(taken), oom_kills=killed)
+            # An OOM kill also confirms the fault: more memory was requested than exists.
             return killed > 0 or sum(taken) >= 0.9 * total * self.percent / 100
         try:
             cluster.poll(is_taken, min(20.0, self.seconds), "memory to be taken", FaultError)
         except FencelineError as error:
-            raise FaultError(f"not confirmed: {self.percent:g} % of the memory of {self.node} is not taken: {seen}; "
+            raise FaultError(f"not confirmed: {self.percent:g} % of the memory of {self.node} is not taken: {evidence}; "
                              f"{error.message}") from error
-        return seen
+        return evidence
 
 
 @fault
 @dataclass(frozen=True)
-class IoLoad(TimeLimited, _Load):
-    """``workers`` processes write to the disk of ``node`` and flush all the time."""
+class IoLoad(TimeLimited, _StressLoad):
+    """Runs ``workers`` processes that continuously write to and flush the root disk of ``node``, for ``seconds``."""
 
     workers: Annotated[int, Count(1, 32, "processes")] = 2
-    seconds: Annotated[float, _LASTING, _ENDS] = 60.0
+    seconds: Annotated[float, _DURATION, _DURATION_HELP] = 60.0
     name: ClassVar[str] = "io-load"
     says: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <node> is kept busy for <seconds>"),)
 
@@ -118,10 +120,10 @@ class IoLoad(TimeLimited, _Load):
                     f"--timeout {self.seconds:.0f}s")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # sectors written (field 10 of /proc/diskstats) of the root disk, twice, 1 s apart
-        out = self._run(cluster, "r='$2 ~ /^[0-9]+$/ && ($3 == \"ubda\" || $3 == \"vda\") {print $10}'; "
+        # Read the sectors written to the root disk (field 10 of /proc/diskstats) twice, 1 s apart.
+        output = self._run(cluster, "r='$2 ~ /^[0-9]+$/ && ($3 == \"ubda\" || $3 == \"vda\") {print $10}'; "
                         "awk \"$r\" /proc/diskstats; sleep 1; awk \"$r\" /proc/diskstats")
-        before, after = (int(word) for word in out.split())
+        before, after = (int(number) for number in output.split())
         if (after - before) * 512 < 2**20:
             raise FaultError(f"not confirmed: {self.node} wrote {(after - before) * 512} bytes in 1 s only")
         return {"written_bytes_s": (after - before) * 512}
@@ -129,87 +131,89 @@ class IoLoad(TimeLimited, _Load):
 
 @fault
 @dataclass(frozen=True)
-class DiskFull(InGuest):
-    """The disk of ``node`` that holds its logs, or the service's file system, is full to the last block."""
+class DiskFull(GuestFault):
+    """Fills a file system on ``node`` completely: the one with the logs, or those of the services."""
 
-    disk: Annotated[str, Choice(("logs", "service"))] = "logs"
+    disk: Annotated[str, Choice(("logs", "service")), "which file system is filled"] = "logs"
     name: ClassVar[str] = "disk-full"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} disk=logs", "node={active} disk=service ?filesystem")
     says: ClassVar[tuple[StepText, ...]] = (StepText("the <disk:log=logs|service> disk of <node> is full"),)
 
     def costs(self, topology: Topology) -> Impact:
         if self.disk == "logs":
-            return common_impacts.may_be_fenced(topology, self.node)  # nothing of a service is there; a stop may trip over it
+            # no service data is there, but a stop action may fail
+            return common_impacts.may_be_fenced(topology, self.node)
         return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.filesystem))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        # what fills it outlives the machine's power; the service's file system moves about with it
+        # The filler file survives a reboot, and it moves to another node with the service's file system.
         return frozenset({Claim(f"the disk of the logs of {self.node}" if self.disk == "logs"
                                 else "the file systems of the services")})
 
     def _folders(self, cluster: ClusterHandle) -> list[str]:
         if self.disk == "logs":
             return [_LOGS]
-        found = [service.filesystem.mountpoint for service in cluster.topology.services.values() if service.filesystem]
-        if not found:
+        mountpoints = [service.filesystem.mountpoint for service in cluster.topology.services.values() if service.filesystem]
+        if not mountpoints:
             raise FaultError(f"no service with a file system in {cluster.topology.name}")
-        return found
+        return mountpoints
 
     def inject(self, cluster: ClusterHandle) -> None:
         for folder in self._folders(cluster):
-            # a mountpoint without its file system is the root disk
+            # If the file system is not mounted, the filler would go to the root disk.
             check = "" if self.disk == "logs" else f"mountpoint -q {shlex.quote(folder)} || exit 9; "
-            done = cluster.session(self.node).run(
+            result = cluster.session(self.node).run(
                 f"{check}cd {shlex.quote(folder)} || exit 9; f={_FILLER}; n=$(df --output=avail -B1 . | tail -1); "
                 "fallocate -l $n $f; cat /dev/zero >> $f 2>/dev/null; sync -f .; exit 0", within=60, check=False)
-            if not done.ok:
+            if not result.ok:
                 raise FaultError(f"{folder} is not mounted on {self.node}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for folder in self._folders(cluster):
             probe = f"{folder}/{_FILLER}-probe"
-            done = cluster.session(self.node).run(
+            result = cluster.session(self.node).run(
                 f"head -c 65536 /dev/zero > {probe}; s=$?; rm -f {probe}; exit $s", within=20, check=False)
-            if done.ok or "No space left" not in done.err:
-                raise FaultError(f"not confirmed: {self.node} still writes to {folder}: {done.err.strip()}")
+            if result.ok or "No space left" not in result.err:
+                raise FaultError(f"not confirmed: {self.node} still writes to {folder}: {result.err.strip()}")
         return {"write": "no space left on device"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        # the service's file system may have moved on, with its filler
+        # The file system may have moved to another node, with the filler file.
         for node in cluster.topology.cluster_nodes:
             if node != self.node and self.disk == "service" and cluster.is_running(node):
-                with contextlib.suppress(FencelineError):  # confirm_healed has the last word
-                    cluster.session(node).run(self._undo(cluster), within=20)
+                with contextlib.suppress(FencelineError):  # confirm_healed reports a failure
+                    cluster.session(node).run(self._undo_command(cluster), within=20)
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return "rm -f " + " ".join(shlex.quote(f"{folder}/{_FILLER}") for folder in self._folders(cluster))
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         nodes = [self.node] if self.disk == "logs" else cluster.topology.cluster_nodes
         for node in nodes:
-            if wait_running(cluster, node):
+            if is_up_after_boot(cluster, node):
                 files = " -o ".join(f"-e {folder}/{_FILLER}" for folder in self._folders(cluster))
                 if cluster.session(node).run(f"[ {files} ]", within=20, check=False).ok:
-                    raise FaultError(f"what filled the disk is still there, on {node}")
+                    raise FaultError(f"the filler file still exists on {node}")
         return {"filler": "gone"}
 
 
 @fault
 @dataclass(frozen=True)
-class ProcessExhaustion(TimeLimited, InGuest):
-    """No process or thread can be started on ``node`` for ``seconds``: not by root either."""
+class ProcessExhaustion(TimeLimited, GuestFault):
+    """Keeps all users of ``node``, including root, from starting a process or thread for ``seconds``."""
 
-    seconds: Annotated[float, _LASTING, _ENDS] = 20.0
+    seconds: Annotated[float, _DURATION, _DURATION_HELP] = 20.0
     name: ClassVar[str] = "process-exhaustion"
     says: ClassVar[tuple[StepText, ...]] = (StepText("no process can be started on <node> for <seconds>"),)
-    holds: ClassVar[str] = "the table of processes"
+    claimed_resource: ClassVar[str] = "the table of processes"
 
     def costs(self, topology: Topology) -> Impact:
         return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        # what ends it is started before it begins: afterwards nothing can be. 20 is the least the kernel takes
+        # The shell that restores the limit must already be running, because nothing can be started later. 20 is the
+        # kernel's minimum.
         self._run(cluster, "f=/proc/sys/kernel/threads-max; cat $f > /run/fenceline-threads; "
                   f"setsid bash -c 'read old < /run/fenceline-threads; exec 3<> <(:); read -t 0.5 -u 3; "
                   f"echo 20 > /proc/sys/kernel/threads-max; read -t {self.seconds:g} -u 3; "
@@ -222,27 +226,27 @@ class ProcessExhaustion(TimeLimited, InGuest):
             except FencelineError:
                 return True
         cluster.poll(is_refused, 5, f"{self.node} to refuse a new process", FaultError)
-        waited = wait_tick(cluster, self.node, 2)  # it runs, all the same
+        waited = wait_for_tick(cluster, self.node, 2)  # the node itself must still be running
         return {"ssh": "no new process", "tick_after_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        reach(cluster, self.node, self.seconds)  # nothing can get in before it ends by itself
+        prepare_for_heal(cluster, self.node, self.seconds)  # logins are impossible until the fault ends
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         limit = int(self._run(cluster, "cat /proc/sys/kernel/threads-max"))
         if limit <= 20:
-            raise FaultError(f"{self.node} may still have {limit} threads only")
+            raise FaultError(f"{self.node} is still limited to {limit} threads")
         return {"threads_max": limit}
 
 
 @fault
 @dataclass(frozen=True)
-class FileExhaustion(InGuest):
-    """No file can be opened on ``node`` by anybody but root: the system's table of them is full."""
+class FileExhaustion(GuestFault):
+    """Exhausts the kernel's file table on ``node``, so that only root can open files."""
 
     name: ClassVar[str] = "file-exhaustion"
     says: ClassVar[tuple[StepText, ...]] = (StepText("no file can be opened on <node>"),)
-    holds: ClassVar[str] = "the table of open files"
+    claimed_resource: ClassVar[str] = "the table of open files"
 
     def costs(self, topology: Topology) -> Impact:
         return common_impacts.node_exhausted(topology, self.node)
@@ -251,22 +255,21 @@ class FileExhaustion(InGuest):
         self._run(cluster, "f=/proc/sys/fs/file-max; [ -e /run/fenceline-files ] || cat $f > /run/fenceline-files; "
                   "echo 1 > $f")
 
-    #: ENFILE in words, and as the dynamic loader has it.
-    _FULL: ClassVar[tuple[str, ...]] = ("Too many open files", "Error 23")
+    #: ENFILE as strerror() and as the dynamic loader print it.
+    _ENFILE_MESSAGES: ClassVar[tuple[str, ...]] = ("Too many open files", "Error 23")
     _PROBE: ClassVar[str] = "setpriv --reuid=65534 --clear-groups sh -c 'exec < /etc/hostname'"
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        done = cluster.session(self.node).run(self._PROBE, within=20, check=False)
-        if done.ok or not any(words in done.err + done.out for words in self._FULL):
-            raise FaultError(f"not confirmed: nobody's open of a file on {self.node} gave {done.status}: "
-                             f"{done.err.strip()}")
+        result = cluster.session(self.node).run(self._PROBE, within=20, check=False)
+        if result.ok or not any(message in result.err + result.out for message in self._ENFILE_MESSAGES):
+            raise FaultError(f"not confirmed: opening a file as the user nobody on {self.node} exited with {result.status}: {result.err.strip()}")
         return {"open": "too many open files in system"}
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return "[ ! -e /run/fenceline-files ] || cat /run/fenceline-files > /proc/sys/fs/file-max"
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        done = cluster.session(self.node).run(self._PROBE, within=20, check=False)
-        if not done.ok:
-            raise FaultError(f"nobody can open a file on {self.node}: {done.err.strip()}")
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
+        result = cluster.session(self.node).run(self._PROBE, within=20, check=False)
+        if not result.ok:
+            raise FaultError(f"the user nobody still can't open a file on {self.node}: {result.err.strip()}")
         return {"open": "works"}

@@ -1,5 +1,4 @@
-"""Faults of a whole node that end by themselves: hard reset, slow boot, clean shutdown, clean reboot; and of several
-nodes at once."""
+"""Faults that stop or restart machines: reset, slow boot, shutdown, reboot, and a power cut of several nodes."""
 
 from __future__ import annotations
 
@@ -14,7 +13,7 @@ from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, power_claim
-from fenceline.faults.node import SWITCHED_ON, PowerOff, no_ticks, switch_on, wait_booted, wait_tick
+from fenceline.faults.node import SWITCHED_ON, PowerOff, confirm_silent, switch_on, wait_for_boot, wait_for_tick
 from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
 from fenceline.machines.protocol import Power
@@ -28,16 +27,16 @@ if TYPE_CHECKING:
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = (
-    "Node, stopped and started", "outside: the machine's driver; clean ones by the node's own command",
+    "Node, shutdown and restart", "through the machine driver; a clean shutdown by a command on the node",
     "the machine is switched on")
 
-_SHUTDOWN = 90.0  # s that a clean shutdown may take: the cluster moves what runs there first
+_SHUTDOWN_TIMEOUT_S = 90.0  # the cluster first moves the node's services away
 
 
 @fault
 @dataclass(frozen=True)
 class Reset(PowerOff):
-    """The reset button of ``node`` is pressed: it boots at once, without having flushed anything."""
+    """Presses the reset button of ``node``. It boots immediately, and nothing is flushed to disk."""
 
     name: ClassVar[str] = "reset"
     says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is reset"),)
@@ -47,48 +46,47 @@ class Reset(PowerOff):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
-        return {"agent_started_after_s": round(wait_booted(cluster, self.node, since_ns), 3)}
+        return {"agent_started_after_s": round(wait_for_boot(cluster, self.node, since_ns), 3)}
 
 
 @fault
 @dataclass(frozen=True)
 class SlowBoot(PowerOff):
-    """``node`` is reset, and needs ``seconds`` longer than usual to boot, that time and every time: its firmware takes
-    its time."""
+    """Resets ``node`` and delays this and every later boot by ``seconds``, like slow firmware."""
 
-    seconds: Annotated[float, Seconds(1, 600), "by which the boot takes longer"] = 30.0
+    seconds: Annotated[float, Seconds(1, 600), "extra time for each boot"] = 30.0
     name: ClassVar[str] = "slow-boot"
     says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is reset, and takes <seconds> longer to boot"),)
 
     def inject(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         switched_on = threading.Event()
-        waits_until: list[float] = []
+        resume_at: list[float] = []
 
-        def listen(event: Event) -> None:
+        def on_event(event: Event) -> None:
             if event.kind == "power.on" and event.node == self.node:
                 switched_on.set()
 
-        def turn() -> None:
+        def delay_boot() -> None:
             if switched_on.is_set():
                 switched_on.clear()
-                with contextlib.suppress(MachineError):  # it is off again already
+                with contextlib.suppress(MachineError):  # the node is already off again
                     machine.pause()
-                waits_until[:] = [cluster.clock.now() + self.seconds]
-            elif waits_until and cluster.clock.now() >= waits_until[0]:
-                waits_until.clear()
-                with contextlib.suppress(MachineError):  # it was fenced while it waited
+                resume_at[:] = [cluster.clock.now() + self.seconds]
+            elif resume_at and cluster.clock.now() >= resume_at[0]:
+                resume_at.clear()
+                with contextlib.suppress(MachineError):  # the node was fenced while it was paused
                     machine.resume()
-        start_worker(cluster, self, turn, 0.02)
-        cluster.log.listeners.append(listen)  # it says nothing any more once the worker has ended
+        start_worker(cluster, self, delay_boot, 0.02)
+        cluster.log.listeners.append(on_event)  # the listener has no effect after the worker has stopped
         machine.reset()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         wait_for_event(cluster, is_event("power.off", self.node, why="reset"), 5, f"the reset of {self.node}", since_ns)
-        took = wait_booted(cluster, self.node, since_ns, self.seconds)
-        if took < self.seconds - 1:
-            raise FaultError(f"not confirmed: {self.node} booted within {took:.1f} s")
-        return {"agent_started_after_s": round(took, 3)}
+        boot_s = wait_for_boot(cluster, self.node, since_ns, self.seconds)
+        if boot_s < self.seconds - 1:
+            raise FaultError(f"not confirmed: {self.node} booted within {boot_s:.1f} s")
+        return {"agent_started_after_s": round(boot_s, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         stop_worker(cluster, self)
@@ -100,10 +98,10 @@ class SlowBoot(PowerOff):
 @fault
 @dataclass(frozen=True)
 class PowerOffSeveral:
-    """The power of several ``nodes`` is cut: at once, or one by one, ``interval`` apart."""
+    """Cuts the power of several ``nodes``, either at once or ``interval`` apart."""
 
     nodes: Nodes
-    interval: Annotated[float, Seconds(0, 300), "from one to the next (0: at once)"] = 0.0
+    interval: Annotated[float, Seconds(0, 300), "time between two nodes (0 for all at once)"] = 0.0
     name: ClassVar[str] = "power-off-several"
     samples: ClassVar[tuple[str, ...]] = (
         "nodes={active},{standby}",
@@ -127,7 +125,7 @@ class PowerOffSeveral:
         return frozenset(power_claim(node) for node in self.nodes)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        machines = [cluster.machine(node) for node in self.nodes]  # all are there, or none is cut
+        machines = [cluster.machine(node) for node in self.nodes]  # fail on an unknown node before cutting any power
         for number, machine in enumerate(machines):
             if number:
                 cluster.clock.sleep(self.interval)
@@ -135,27 +133,27 @@ class PowerOffSeveral:
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for node in self.nodes:
-            wait_for_event(cluster, is_event("power.off", node), 5, f"the end of {node}'s power", since_ns)
-        # whoever was fenced for his silence and switched on again meanwhile speaks: that is no doubt of the cut
+            wait_for_event(cluster, is_event("power.off", node), 5, f"{node} to lose power", since_ns)
+        # A node may already be running again, because fencing switched it on. That does not disprove the power cut.
         silent = [node for node in self.nodes if cluster.machine(node).power() is Power.OFF]
         for node in silent:
-            no_ticks(cluster, node)
-        cut = [event.t_ns for event in cluster.log.events() if event.t_ns >= since_ns and event.node in self.nodes
+            confirm_silent(cluster, node)
+        cut_times_ns = [event.t_ns for event in cluster.log.events() if event.t_ns >= since_ns and event.node in self.nodes
                and is_event("power.off", why="power_off")(event)]
-        return {"silent": silent, "from_first_to_last_s": round((max(cut) - min(cut)) / 1e9, 3) if cut else None}
+        return {"silent": silent, "from_first_to_last_s": round((max(cut_times_ns) - min(cut_times_ns)) / 1e9, 3) if cut_times_ns else None}
 
     def heal(self, cluster: ClusterHandle) -> None:
         for node in self.nodes:
             switch_on(cluster, node)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return {"waited_s": {node: round(wait_tick(cluster, node, cluster.boot_deadline), 3) for node in self.nodes}}
+        return {"waited_s": {node: round(wait_for_tick(cluster, node, cluster.boot_deadline), 3) for node in self.nodes}}
 
 
 @fault
 @dataclass(frozen=True)
 class Shutdown(PowerOff):
-    """``node`` is shut down cleanly: services stop in their order, then it switches itself off."""
+    """Shuts ``node`` down cleanly. Its services stop in order, and then it powers off."""
 
     name: ClassVar[str] = "shutdown"
     says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is shut down"),)
@@ -165,21 +163,21 @@ class Shutdown(PowerOff):
         return common_impacts.machine_left(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        # the node may hang up on us before it has answered
+        # The node may close the connection before it answers.
         with contextlib.suppress(MachineError):
             cluster.session(self.node).run("systemctl poweroff --no-block", within=20, check=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        took = wait_for_event(cluster, is_event("power.off", self.node), _SHUTDOWN, f"{self.node} to switch itself off",
+        shutdown_s = wait_for_event(cluster, is_event("power.off", self.node), _SHUTDOWN_TIMEOUT_S, f"{self.node} to switch itself off",
                         since_ns)
-        no_ticks(cluster, self.node)
-        return {"off_after_s": round(took, 3)}
+        confirm_silent(cluster, self.node)
+        return {"off_after_s": round(shutdown_s, 3)}
 
 
 @fault
 @dataclass(frozen=True)
 class Reboot(Shutdown):
-    """``node`` is rebooted cleanly: shut down, and switched on again at once."""
+    """Reboots ``node`` cleanly: it shuts down and is switched on again immediately."""
 
     name: ClassVar[str] = "reboot"
     says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is rebooted"),)
@@ -187,4 +185,4 @@ class Reboot(Shutdown):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence = super().confirm(cluster, since_ns)
         cluster.power_on(self.node)
-        return {**evidence, "agent_started_after_s": round(wait_booted(cluster, self.node, since_ns), 3)}
+        return {**evidence, "agent_started_after_s": round(wait_for_boot(cluster, self.node, since_ns), 3)}

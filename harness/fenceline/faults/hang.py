@@ -1,4 +1,4 @@
-"""Faults of processes that hang: stopped by SIGSTOP, and continued; or that die again and again. Made in the guest."""
+"""Processes that hang (SIGSTOP) or crash repeatedly, injected inside the guest."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import InGuest, reach, wait_back, wait_running, was_off
+from fenceline.faults.node import GuestFault, prepare_for_heal, wait_until_reachable, is_up_after_boot, lost_power_since
 from fenceline.faults.parameters import Daemon, Service
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
@@ -22,30 +22,30 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Daemon, Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Process, hanging", "inside", "SIGCONT; a machine that was fenced is switched on")
+FAMILY = ("Process, hangs and crash loops", "inside the guest", "SIGCONT is sent or the killing stops; a fenced machine is switched on")
 
 _SERVICE_PROCESSES = Path(__file__).parent.parent / "guest" / "service_processes.py"
-_HEALED = 15.0  # s until a continued process is seen to run
-_RESPAWNED = 30.0  # s until what starts a dead daemon again has done so twice
+_RESUME_TIMEOUT_S = 15.0  # time until a continued process must be running
+_RESPAWN_TIMEOUT_S = 30.0  # time until a killed daemon must have been respawned twice
 
 
 @dataclass(frozen=True)
-class _Stopped(OnNode):
-
-    def _process(self, cluster: ClusterHandle) -> str:
-        """The process' name."""
+class _ProcessHang(OnNode):
+    """Base class of faults that stop processes with SIGSTOP."""
+    def _process_name(self, cluster: ClusterHandle) -> str:
+        """Return the name of the process."""
         raise NotImplementedError
 
     def _signal(self, cluster: ClusterHandle, name: str) -> None:
-        """Sends the signal ``name`` to the processes.
+        """Send the named signal to the processes.
 
         Raises:
-            FaultError: there are none.
+            FaultError: If none is running.
         """
         raise NotImplementedError
 
     def _states(self, cluster: ClusterHandle) -> str:
-        """The letters of /proc/PID/stat of every such process: "TT"."""
+        """Return the state letter from /proc/PID/stat of each process, for example "TT"."""
         raise NotImplementedError
 
     def inject(self, cluster: ClusterHandle) -> None:
@@ -54,34 +54,34 @@ class _Stopped(OnNode):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         states = self._states(cluster)
         if not states or set(states) != {"T"}:
-            raise FaultError(f"not confirmed: the processes {self._process(cluster)} of {self.node} are in the states "
+            raise FaultError(f"not confirmed: the processes {self._process_name(cluster)} of {self.node} are in the states "
                              f"{states or 'none'}, not all stopped")
         return {"stopped_processes": len(states)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if reach(cluster, self.node):
-            with contextlib.suppress(FaultError):  # it ended meanwhile, as it hung
+        if prepare_for_heal(cluster, self.node):
+            with contextlib.suppress(FaultError):  # the process has exited meanwhile
                 self._signal(cluster, "SIGCONT")
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if cluster.machine(self.node).power() is not Power.ON:
             raise FaultError(f"{self.node} does not run")
-        wait_back(cluster, self.node)
-        seen = []
+        wait_until_reachable(cluster, self.node)
+        last_states = []
 
-        def goes_on() -> bool:
-            with contextlib.suppress(MachineError):  # what went on may have reset the node at once, as it was told
-                seen[:] = [self._states(cluster)]
-            return bool(seen) and "T" not in seen[0]
-        cluster.poll(goes_on, _HEALED, f"{self._process(cluster)} on {self.node} to go on", FaultError)
-        return {"states": seen[0]}
+        def has_resumed() -> bool:
+            with contextlib.suppress(MachineError):  # a resumed process may act on a pending request to reset the node
+                last_states[:] = [self._states(cluster)]
+            return bool(last_states) and "T" not in last_states[0]
+        cluster.poll(has_resumed, _RESUME_TIMEOUT_S, f"{self._process_name(cluster)} on {self.node} to resume", FaultError)
+        return {"states": last_states[0]}
 
 
 def daemon_process(cluster: ClusterHandle, daemon: str) -> str:
-    """The process of the cluster software's ``daemon``, as pgrep -x takes it.
+    """Return the process name of a cluster daemon, for ``pgrep -x``.
 
     Raises:
-        FaultError: the stack has no such daemon.
+        FaultError: If the stack has no such daemon.
     """
     process = cluster.stack.daemons.get(daemon)
     if process is None:
@@ -90,17 +90,17 @@ def daemon_process(cluster: ClusterHandle, daemon: str) -> str:
     return process
 
 
-def ages_of(cluster: ClusterHandle, node: str, process: str) -> list[int]:
-    """For how long (s) each ``process`` of ``node`` has run."""
+def process_ages(cluster: ClusterHandle, node: str, process: str) -> list[int]:
+    """Return the age in seconds of each process with this name on a node."""
     return [int(age) for age in cluster.session(node).run(f"ps -o etimes= -C {process}", within=15,
                                                           check=False).out.split()]
 
 
 def service_daemon(cluster: ClusterHandle, service: str) -> Daemon:
-    """The daemon of ``service``.
+    """Return the settings of a service's application.
 
     Raises:
-        FaultError: no such service, or one without a daemon.
+        FaultError: If the service does not exist or has no application.
     """
     settings = cluster.topology.services.get(service)
     if settings is None or settings.daemon is None:
@@ -109,25 +109,27 @@ def service_daemon(cluster: ClusterHandle, service: str) -> Daemon:
 
 
 def signal_service(cluster: ClusterHandle, node: str, service: str, *signals: str) -> str:
-    """Sends at most two ``signals``, one after the other, to the processes of ``service`` on ``node``, and to no others
-    of their name; returns the letters of /proc/PID/stat of them all.
+    """Send at most two signals, in order, to the processes of a service. Other processes with the same name are spared.
+
+    Returns:
+        The state letter from /proc/PID/stat of each process.
 
     Raises:
-        FaultError: there are none.
+        FaultError: If no such process is running.
     """
     daemon = service_daemon(cluster, service)
-    done = cluster.session(node).run(["python3", "-S", "-", daemon.process_name, str(daemon.port), *signals], within=15,
+    result = cluster.session(node).run(["python3", "-S", "-", daemon.process_name, str(daemon.port), *signals], within=15,
                                      check=False, text=_SERVICE_PROCESSES.read_text())
-    if done.status > 0:  # below 0 where the node was lost over it
+    if result.status > 0:  # the status is negative if the connection to the node was lost
         raise FaultError(f"{daemon.process_name} does not run on {node}, or not on port {daemon.port}"
-                         f"{done.err and ': ' + done.err.strip()[-200:]}")
-    return "".join(done.out.split())
+                         f"{result.err and ': ' + result.err.strip()[-200:]}")
+    return "".join(result.out.split())
 
 
 @fault
 @dataclass(frozen=True)
-class DaemonStop(_Stopped):
-    """A cluster daemon of ``node`` hangs: it is stopped with SIGSTOP, and answers nobody."""
+class DaemonStop(_ProcessHang):
+    """Makes the cluster daemon ``daemon`` on ``node`` hang, by stopping it with SIGSTOP."""
 
     daemon: Daemon
     name: ClassVar[str] = "daemon-stop"
@@ -141,25 +143,25 @@ class DaemonStop(_Stopped):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the daemon {self.daemon}", self.node)})
 
-    def _process(self, cluster: ClusterHandle) -> str:
+    def _process_name(self, cluster: ClusterHandle) -> str:
         return daemon_process(cluster, self.daemon)
 
     def _signal(self, cluster: ClusterHandle, name: str) -> None:
-        process = self._process(cluster)
+        process = self._process_name(cluster)
         if not cluster.session(self.node).run(["pkill", f"-{name}", "-x", process], within=15, check=False).ok:
             raise FaultError(f"{process} does not run on {self.node}")
 
     def _states(self, cluster: ClusterHandle) -> str:
         out = cluster.session(self.node).run(
-            f"for p in $(pgrep -x {self._process(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done",
+            f"for p in $(pgrep -x {self._process_name(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done",
             within=15, check=False).out
         return "".join(out.split())
 
 
 @fault
 @dataclass(frozen=True)
-class DaemonRespawnLoop(InGuest):
-    """A cluster daemon of ``node`` dies (SIGKILL) as soon as it has been started again, again and again."""
+class DaemonRespawnLoop(GuestFault):
+    """Kills the cluster daemon ``daemon`` on ``node`` with SIGKILL each time it is restarted."""
 
     daemon: Daemon
     name: ClassVar[str] = "daemon-respawn-loop"
@@ -185,43 +187,45 @@ class DaemonRespawnLoop(InGuest):
                   "</dev/null >/dev/null 2>&1 &")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        process, seen = daemon_process(cluster, self.daemon), set()
+        process, pids = daemon_process(cluster, self.daemon), set()
 
-        def has_died_thrice() -> bool:
-            if was_off(cluster, self.node, since_ns):
+        def has_died_three_times() -> bool:
+            if lost_power_since(cluster, self.node, since_ns):
                 return True
             with contextlib.suppress(MachineError):
-                # the pids that ever were, from a look that is not the killer's
-                look = f"for i in 1 2 3 4 5 6; do pgrep -x {process}; sleep 0.1; done"
-                seen.update(cluster.session(self.node).run(look, within=15, check=False).out.split())
-            return len(seen) >= 3
-        cluster.poll(has_died_thrice, _RESPAWNED, f"{self.daemon} on {self.node} to die three times, or its node to be "
+                # Collect the daemon's pids independently of the loop that kills it.
+                list_pids = f"for i in 1 2 3 4 5 6; do pgrep -x {process}; sleep 0.1; done"
+                pids.update(cluster.session(self.node).run(list_pids, within=15, check=False).out.split())
+            return len(pids) >= 3
+        cluster.poll(has_died_three_times, _RESPAWN_TIMEOUT_S, f"{self.daemon} on {self.node} to die three times, or its node to be "
                      "fenced for it", FaultError)
-        return {"pids_seen": len(seen), "node": "runs" if cluster.is_running(self.node) else "was fenced for it"}
+        return {"pids_seen": len(pids), "node": "runs" if cluster.is_running(self.node) else "was fenced for it"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        if wait_running(cluster, self.node):
-            cluster.stack.start_daemon(self.node, self.daemon)  # not every one has somebody who does
+        if is_up_after_boot(cluster, self.node):
+            cluster.stack.start_daemon(self.node, self.daemon)  # not every daemon is respawned automatically
 
-    def _undo(self, cluster: ClusterHandle) -> str:
+    def _undo_command(self, cluster: ClusterHandle) -> str:
         return (f"[ -e {self._pid_file} ] || exit 0; kill -KILL -- -$(cat {self._pid_file}) 2>/dev/null; "
                 f"rm -f {self._pid_file}")
 
-    def _gone(self, cluster: ClusterHandle) -> dict[str, Any]:
+    def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         process, ages = daemon_process(cluster, self.daemon), []
 
-        def stays() -> bool:
-            ages[:] = ages_of(cluster, self.node, process)
+        def stays_up() -> bool:
+            ages[:] = process_ages(cluster, self.node, process)
             return bool(ages) and min(ages) >= 2
-        cluster.poll(stays, cluster.boot_deadline, f"{self.daemon} on {self.node} to stay", FaultError)
+        cluster.poll(stays_up, cluster.boot_deadline, f"{self.daemon} on {self.node} to stay up", FaultError)
         return {"age_s": min(ages)}
 
 
 @fault
 @dataclass(frozen=True)
-class ServiceStop(_Stopped):
-    """The daemon of ``service`` hangs on ``node``, where it runs: its port accepts, and nothing answers."""
+class ServiceStop(_ProcessHang):
+    """Makes the application of ``service`` hang on ``node``, which must be running it. Its port still accepts
+    connections, but nothing answers.
+    """
 
     service: Service
     name: ClassVar[str] = "service-stop"
@@ -233,17 +237,17 @@ class ServiceStop(_Stopped):
         return frozenset({guest_claim(f"the daemon of {self.service}", self.node)})
 
     def costs(self, topology: Topology) -> Impact:
-        # a stop of what hangs may fail, and the node be fenced for that
+        # Stopping a hung process may fail, and the cluster then fences the node.
         return common_impacts.may_be_fenced(topology, self.node) | Impact(disturbed=frozenset({self.service}))
 
-    def _process(self, cluster: ClusterHandle) -> str:
+    def _process_name(self, cluster: ClusterHandle) -> str:
         daemon = service_daemon(cluster, self.service)
         if daemon.ended_by:
-            raise FaultError(f"{self.service} is threads of the kernel, which no signal stops")
+            raise FaultError(f"{self.service} runs as kernel threads, which a signal cannot stop")
         return daemon.process_name
 
     def _signal(self, cluster: ClusterHandle, name: str) -> None:
-        self._process(cluster)
+        self._process_name(cluster)
         signal_service(cluster, self.node, self.service, name)
 
     def _states(self, cluster: ClusterHandle) -> str:
