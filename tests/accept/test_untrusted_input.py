@@ -22,7 +22,7 @@ from fenceline.config.source import tools
 from fenceline.config.adopt.acceptance import write_report
 from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project import make_project
-from fenceline.config.convert import shell
+from fenceline.config.formats.shell import interpreter
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN, CRM, GFS, KEEPALIVED
@@ -249,7 +249,7 @@ MULTIPLIERS = {
 
 @pytest.mark.parametrize("kind", MULTIPLIERS)
 def test_input_that_multiplies_is_refused_in_one_message(kind, capsys, monkeypatch):
-    monkeypatch.setattr(shell, "_MAX_CPU_S", 0.5, raising=False)
+    monkeypatch.setattr(interpreter, "_MAX_CPU_S", 0.5, raising=False)
     status, message = adopt(MULTIPLIERS[kind]), capsys.readouterr().err
     assert status == 1 and re.search(r"\.(conf|sh|xml)\b.*more than", message), message
 

@@ -9,7 +9,7 @@ from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes
 from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pcs import read_pcs
+from fenceline.config.formats.pcs.script import parse_pcs
 from fenceline.config.lint.spelling import VALUES, misspelt
 
 
@@ -238,7 +238,7 @@ def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     scripts = [one for one in config.files if one.kind == "pcs" and config.corosync is not None
                and one.source is not config.corosync.source]
     for one in scripts:
-        _, setup = read_pcs(Draft("x", "x"), one.source)
+        _, setup = parse_pcs(Draft("x", "x"), one.source)
         mine, its = (_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
         for name in mine.keys() & its.keys():
             here, there = (_told_addresses(told[name]) for told in (mine, its))

@@ -26,16 +26,16 @@ from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.cib import mentioned
 from fenceline.config.convert.cman import has_services, membership
 from fenceline.config.convert.corosync import are_addresses, nodes_in, parse_corosync
-from fenceline.config.convert.crmends import is_cut
-from fenceline.config.convert.crmscript import statements
-from fenceline.config.convert.crmshell import read_crm
+from fenceline.config.formats.crm.truncation import is_truncated
+from fenceline.config.formats.crm.statements import extract_statements
+from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.hacf import messaging, runs_pacemaker
 from fenceline.config.convert.keepalivedtext import INCLUDES, directors_of
 from fenceline.config.convert.file_kinds import tool_that_printed
 from fenceline.config.formats.cib.upgrade import upgrade_cib
-from fenceline.config.convert.pcs import pcs_calls, read_pcs
-from fenceline.config.convert.pcsconfig import read_config
+from fenceline.config.formats.pcs.script import pcs_calls, parse_pcs
+from fenceline.config.formats.pcs.config_output import parse_pcs_config
 from fenceline.config.formats.source import Source
 from fenceline.config.convert.inputs.written_files import CIB_KINDS
 from fenceline.config.formats.xml_tree import Element, parse_xml
@@ -252,21 +252,21 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
             raise FencelineError(f"{file.name} has no <configuration> element: give a complete CIB")
         # pcs writes such ids. It also fills in each agent's default timeouts.
         return Cib(file.source, configuration, by_pcs=re.search(r'id="[\w.-]+-monitor-interval-', file.source.text) is not None)
-    crm_statements = statements(file.source) if file.kind == "crm" else []
-    if file.source.text.rstrip().endswith("\\") or (crm_statements and is_cut(crm_statements[-1][1])):
+    crm_statements = extract_statements(file.source) if file.kind == "crm" else []
+    if file.source.text.rstrip().endswith("\\") or (crm_statements and is_truncated(crm_statements[-1][1])):
         last = file.source.at(len(file.source.text.rstrip().splitlines()))
         raise FencelineError(f"{last}: the text ends in the middle of a statement: the file is truncated")
     draft = Draft("x", "x")
     if file.kind == "pcs config":
-        root, votes = read_config(draft, file.source)
+        root, votes = parse_pcs_config(draft, file.source)
         if votes is not None and config.corosync is None:
             config.corosync = BlockFile(file.source, votes)
         config.unread += draft.notes
         return Cib(file.source, root, by_pcs=True)
     if file.kind == "crm":
-        root, setup = read_crm(draft, file.source, config.members), None
+        root, setup = parse_crm(draft, file.source, config.members), None
     else:
-        root, setup = read_pcs(draft, file.source, members=config.members)
+        root, setup = parse_pcs(draft, file.source, members=config.members)
         if setup is not None and config.corosync is None:
             config.corosync = BlockFile(file.source, setup)
     # That command is read separately, as SBD's sysconfig settings.
@@ -303,11 +303,11 @@ def _read_with_tool(config: SourceConfig, file: InputFile, tools: Tools, builtin
         ToolsError: If the tool could not be run, or could not be given the whole configuration.
     """
     if file.kind == "crm":
-        submitted_lines = {number for number, _ in statements(file.source)}
+        submitted_lines = {number for number, _ in extract_statements(file.source)}
         reading = read_with_crmsh(tools, file.source, builtin_root, config.members)
     else:
         calls = pcs_calls(file.source)
-        submitted_lines = {call.line for call in calls if not call.is_of_setup}
+        submitted_lines = {call.line for call in calls if not call.is_setup_or_query}
         reading = read_with_pcs(tools, file.source, calls, config.members or [
             node.get("uname") for block in builtin_root.all("nodes") for node in block.all("node")], builtin_root)
     unread = {note.partition(": ")[0] for note in notes}

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 
 from fenceline.config.source.allow_lists import crm_objection, pcs_objection
 from fenceline.config.source.tools import Tools, ToolsError
-from fenceline.config.convert.crmscript import once, statements, with_members
-from fenceline.config.convert.pcs import Call
+from fenceline.config.formats.crm.statements import merge_statements, extract_statements, add_node_statements
+from fenceline.config.formats.pcs.script import PcsCall
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
@@ -110,8 +110,8 @@ def read_with_crmsh(tools: Tools, source: Source, builtin_root: Element, members
     Raises:
         ToolsError: If crmsh could not be run, or produced no configuration.
     """
-    submitted = [(number, _REMOVED_PROPERTY.sub("", text)) for number, text in once(with_members(
-        statements(source), members))]
+    submitted = [(number, _REMOVED_PROPERTY.sub("", text)) for number, text in merge_statements(add_node_statements(
+        extract_statements(source), members))]
     withheld = [(source.at(number), f"not passed to crmsh, which would reject it or might execute it: {objection}")
                 for number, text in submitted if (objection := crm_objection(text))]
     submitted = [(number, text) for number, text in submitted if not crm_objection(text)]
@@ -152,7 +152,7 @@ def _statement_line(error: str, submitted: list[tuple[int, str]]) -> int | None:
     return next((number for name in names for number, text in submitted if text.split()[1:2] == [name]), None)
 
 
-def read_with_pcs(tools: Tools, source: Source, calls: list[Call], members: list[str], builtin_root: Element) -> ToolReading:
+def read_with_pcs(tools: Tools, source: Source, calls: list[PcsCall], members: list[str], builtin_root: Element) -> ToolReading:
     """Read the ``calls`` of the script ``source`` with pcs, for a cluster of ``members``.
 
     ``builtin_root`` is the result of the built-in parser, which has the line numbers.
@@ -162,7 +162,7 @@ def read_with_pcs(tools: Tools, source: Source, calls: list[Call], members: list
     """
     nodes = "".join(f'<node id="{number}" uname="{name}"/>' for number, name in enumerate(members, 1)
                     if re.fullmatch(r"[\w.:-]+", name))
-    cib_calls = [call for call in calls if not call.is_of_setup]
+    cib_calls = [call for call in calls if not call.is_setup_or_query]
     withheld = [(source.at(call.line), f"not passed to pcs: {objection}")
                 for call in cib_calls if (objection := pcs_objection(call.words))]
     submitted = [call for call in cib_calls if not pcs_objection(call.words)]

@@ -8,8 +8,8 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fenceline.config.convert.shell import read_shell
-from fenceline.config.convert.shellvalues import Status, is_known
+from fenceline.config.formats.shell.interpreter import interpret_script
+from fenceline.config.formats.shell.variables import Status, is_known
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import Secrets
@@ -30,7 +30,7 @@ def _expanded(source: Source) -> str:
         return ""
     recorder = _Recorder()
     with contextlib.suppress(FencelineError):  # the pcs or crm parser reports the error
-        read_shell(source, recorder)
+        interpret_script(source, recorder)
     written = [line for lines in recorder.files.values() for _, line in lines]
     return "\n".join(filter(is_known, (*recorder.lines, *written)))
 

@@ -11,8 +11,8 @@ from dataclasses import replace
 
 from fenceline.config.convert.file_kinds import detect_kind
 from fenceline.config.formats.names import identifier
-from fenceline.config.convert.shell import without_unknown
-from fenceline.config.convert.shellvalues import UNKNOWN, is_known
+from fenceline.config.formats.shell.interpreter import show_unknown
+from fenceline.config.formats.shell.variables import UNKNOWN, is_known
 from fenceline.config.formats.source import Source, SplicedSource
 
 #: Keys whose values are only names, so that any other name works as well.
@@ -124,6 +124,6 @@ def drop_unknown_pairs(text: str) -> tuple[str, list[str]]:
     def pair(match: re.Match[str]) -> str:
         if is_known(match[2]) or not is_optional_pair(match[0].strip()):
             return match[0]
-        dropped.append(without_unknown(match[0].strip()))
+        dropped.append(show_unknown(match[0].strip()))
         return ""
     return _PAIR.sub(pair, text), dropped

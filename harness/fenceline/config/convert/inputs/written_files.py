@@ -9,8 +9,8 @@ from pathlib import PurePosixPath
 
 from fenceline.config.convert.file_kinds import is_cluster_file, is_document, is_script, detect_kind
 from fenceline.config.formats.limits import InputLimitError
-from fenceline.config.convert.shell import read_shell, without_unknown
-from fenceline.config.convert.shellvalues import UNKNOWN, Status
+from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
+from fenceline.config.formats.shell.variables import UNKNOWN, Status
 from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource
 from fenceline.core.errors import FencelineError
 
@@ -60,7 +60,7 @@ def files_written_by(script: Source) -> Iterator[tuple[str, Source]]:
         return
     writer = _FileCollector()
     try:
-        read_shell(script, writer)
+        interpret_script(script, writer)
     except InputLimitError:
         if "<<" in script.text:  # it may write a file of the cluster, which must not be missing unnoticed
             raise
@@ -69,7 +69,7 @@ def files_written_by(script: Source) -> Iterator[tuple[str, Source]]:
         return  # the pcs or crm parser reports the error
     for path, lines in writer.files.items():
         name = PurePosixPath(path).name
-        written = Source(f"{script.name}.{name}", "".join(f"{without_unknown(text)}\n" for _, text in lines))
+        written = Source(f"{script.name}.{name}", "".join(f"{show_unknown(text)}\n" for _, text in lines))
         try:
             kind = detect_kind(written)
         except FencelineError:  # a fragment or a template, not a complete file

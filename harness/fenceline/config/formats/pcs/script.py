@@ -1,0 +1,268 @@
+"""Parse a script of pcs commands into a CIB and, if it sets up the cluster, a corosync.conf.
+
+The syntax that pcs 0.9 to 0.12 have in common is supported; see pcs(8). The script is interpreted, never run. A command
+that depends on an unknown value gets a note.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from fenceline.config.formats.pcs import resources
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
+from fenceline.config.formats.cib.builder import (
+    Word,
+    add_element,
+    line_of,
+)
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.formats.shell.other_tools import note_other_tools
+from fenceline.config.convert.inputs.unknown_values import is_optional_pair, name_unknown_variables
+from fenceline.config.formats.pcs.state import PcsState
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
+from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
+from fenceline.config.formats.shell.variables import Status, is_known
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
+from fenceline.core.masking import is_secret
+
+#: Options that take the next word.
+_OPTIONS_WITH_VALUE = ("-f", "--corosync_conf", "--booth-conf", "--request-timeout", "-u", "-p")
+#: Options that may be written as --option=value.
+_ASSIGNED = re.compile(r"(--(?:group|before|after|name))=(.+)")
+#: {command: subcommands that do not change the configuration}
+_IGNORED = {"cluster": ("auth", "start", "enable", "stop", "disable", "cib", "cib-push", "destroy", "status", "sync",
+                       "verify", "reload"), "host": ("auth", "deauth"), "status": (), "config": (), "client": (),
+           "resource": ("show", "config", "status", "cleanup", "refresh", "debug-start", "list", "agents", "describe"),
+           "stonith": ("show", "config", "status", "cleanup", "refresh", "list", "describe", "history"),
+           "property": ("show", "config", "list"), "constraint": ("show", "config", "list", "ref"),
+           "quorum": ("status", "config"), "node": (), "pcsd": ()}
+#: {(command, subcommand): handler of the remaining arguments}
+_HANDLERS: dict[tuple[str, str], Callable[[PcsState, list[str]], None]] = {
+    ("cluster", "setup"): cluster.set_up_cluster, ("cluster", "node"): cluster.change_nodes,
+    ("cluster", "config"): cluster.change_setup, ("cluster", "link"): cluster.change_links,
+    ("property", "set"): cluster.set_property,
+    ("resource", "create"): resources.create, ("resource", "group"): resources.add_to_group,
+    ("resource", "clone"): resources.clone, ("resource", "promotable"): resources.clone,
+    ("resource", "master"): resources.clone, ("resource", "meta"): resources.set_meta,
+    ("resource", "update"): resources.update, ("stonith", "update"): resources.update,
+    ("resource", "defaults"): resources.set_defaults, ("resource", "op"): resources.set_operations,
+    ("resource", "ban"): constraints.move_or_ban, ("resource", "move"): constraints.move_or_ban,
+    ("resource", "move-with-constraint"): constraints.move_or_ban,
+    ("resource", "disable"): resources.set_state, ("resource", "unmanage"): resources.set_state,
+    ("stonith", "create"): resources.create_device, ("stonith", "level"): resources.add_level,
+    ("alert", "create"): resources.create_alert, ("alert", "recipient"): resources.add_recipient,
+    ("constraint", "location"): constraints.add_location, ("constraint", "ticket"): constraints.add_ticket,
+    ("constraint", "order"): constraints.add_order, ("constraint", "colocation"): constraints.add_colocation,
+    ("quorum", "device"): cluster.add_quorum_device, ("quorum", "setup"): cluster.set_quorum,
+    ("quorum", "update"): cluster.set_quorum, ("node", "standby"): cluster.set_node,
+    ("cluster", "standby"): cluster.set_node, ("node", "maintenance"): cluster.set_node,
+    ("node", "attribute"): cluster.set_node, ("stonith", "disable"): resources.set_state,
+    ("property", "unset"): removal.unset_property, ("resource", "clear"): removal.clear,
+    ("resource", "enable"): removal.undo_state, ("stonith", "enable"): removal.undo_state,
+    ("resource", "manage"): removal.undo_state, ("resource", "ungroup"): removal.ungroup,
+    ("resource", "unclone"): removal.unclone, ("node", "unstandby"): removal.undo_node_state,
+    ("cluster", "unstandby"): removal.undo_node_state, ("node", "unmaintenance"): removal.undo_node_state,
+    ("resource", "delete"): removal.delete, ("resource", "remove"): removal.delete,
+    ("stonith", "delete"): removal.delete, ("stonith", "remove"): removal.delete,
+    ("constraint", "delete"): removal.remove_constraints, ("constraint", "remove"): removal.remove_constraints,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class PcsCall:
+    """One pcs call of a script. ``words`` are its arguments."""
+
+    line: int
+    words: tuple[str, ...]
+
+    @property
+    def is_setup_or_query(self) -> bool:
+        """Whether the call leaves the CIB alone: it sets up or starts the cluster, or only queries it."""
+        group, verb = self.words[0], self.words[1] if len(self.words) > 1 else ""
+        return group in ("cluster", "host", "quorum", "booth", "pcsd", "status", "config", "client", "qdevice") or (
+            verb in _IGNORED.get(group, ()) or (group, verb) == ("stonith", "sbd"))
+
+
+def pcs_calls(source: Source) -> list[PcsCall]:
+    """Return the pcs calls that the script makes, as far as it can be interpreted.
+
+    Raises:
+        FencelineError: As for ``parse_pcs``.
+    """
+    handler = _PcsHandler(Draft("x", "x"), source)
+    interpret_script(source, handler)
+    return handler.calls
+
+
+def parse_pcs(notes: Draft, source: Source, with_timeouts: bool = True,
+             members: Sequence[str] = ()) -> tuple[Element, Directive | None]:
+    """Parse a pcs script.
+
+    Args:
+        notes: Receives a note for each command that is not understood.
+        source: The script.
+        with_timeouts: Whether the default operations that pcs adds get timeouts.
+        members: The nodes that another file lists.
+
+    Returns:
+        (the ``<configuration>`` element, the equivalent corosync.conf or None)
+
+    Raises:
+        FencelineError: If a command is incomplete or a quotation mark is not closed.
+    """
+    handler = _PcsHandler(notes, source, with_timeouts)
+    nodes = handler.state.builder.section("nodes")
+    for name in members:
+        add_element(nodes, "node", 1, uname=name)
+    interpret_script(source, handler)
+    if not any(node.children for node in nodes.children) and handler.state.setup is None:
+        nodes.children.clear()  # the script says nothing about the nodes, so the other file defines them
+    note_other_tools(notes, source, "pcs")
+    return handler.state.builder.root, handler.state.setup
+
+
+#: Commands that remain meaningful if one of their options is dropped.
+_WITH_PAIRS = ("resource", "stonith", "property", "cluster")
+
+
+class _PcsHandler:
+    """A ``CommandHandler`` that applies pcs calls to a ``PcsState``."""
+
+    commands = frozenset({"pcs"})
+
+    def __init__(self, notes: Draft, source: Source, with_timeouts: bool = True) -> None:
+        self._notes, self._source = notes, source
+        self.state = PcsState(notes, source, with_timeouts)
+        self.calls: list[PcsCall] = []
+        self.files: dict[str, list[tuple[int, str]]] = {}
+
+    def unread(self, line: int, text: str, reason: str) -> None:
+        """Add a note for a skipped pcs call."""
+        # Stop at the first value or option, which may be a password.
+        shown = itertools.takewhile(lambda word: "=" not in word and not word.startswith("-"), text.split()[:6])
+        self._notes.note(self._source.at(line), f"{' '.join(shown)} ...: not read: {reason}; write it out")
+
+    def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
+        """Handle one call of pcs."""
+        self.state.line = line
+        words = _without_options(words)[1:]
+        if words[:1] == ["?"]:
+            return self._exists(words[1])
+        words = self._name_unknown_variables([_fill_credential(word) for word in words])
+        needs_all_arguments = words[1:2] not in (["create"], ["update"], ["set"], ["setup"]) or words[0] not in _WITH_PAIRS
+        unknown_words = [word for word in words if not is_known(word)]
+        for word in unknown_words:
+            self._notes.note(self._source.at(line), show_unknown(
+                f"pcs {' '.join(words[:3])}: {word}: unknown variable: not read"))
+            if needs_all_arguments or not is_optional_pair(word):
+                return Status.GUESS
+            words = [other for other in words if other is not word]
+        if not words:
+            return Status.GUESS
+        is_update = words[:3] == ["cluster", "config", "update"]
+        if len(words) == 1 or (words[1] in ("show", "config", "status") and not is_update) or (
+                words[0] in ("status", "config")):
+            positional = [word for word in words[2:] if not word.startswith("-")]
+            return self._exists(positional[0]) if positional else self._cluster_exists()
+        self._run(words)
+        return Status.YES
+
+    def _name_unknown_variables(self, words: list[str]) -> list[str]:
+        """Replace unknown variables that stand for a cluster, node or address with names derived from them.
+
+        A variable that may hold several nodes is left unknown.
+        """
+        named_words = []
+        for index, word in enumerate(words):
+            name, sign, value = word.partition("=")
+            is_name = not (words[index - 1].startswith("--") and words[index - 1] != "--name") and (
+                name == "addr" or not sign) if words[:2] == ["cluster", "setup"] else (
+                is_known(value) if words[:2] == ["constraint", "location"] and index > 3 else name == "pcmk_host_list")
+            may_be_list = name != "addr" and re.search(r"(s|list|all)\b", show_unknown(word), re.IGNORECASE)
+            if is_name and not is_known(word) and not may_be_list:
+                self._notes.note(self._source.at(self.state.line), show_unknown(
+                    f"pcs {' '.join(words[:2])}: {word}: unknown variable: named {name_unknown_variables(word)} in the topology"))
+                word = Word(name_unknown_variables(word), line_of(word, self.state.line))
+            named_words.append(word)
+        return named_words
+
+    def _exists(self, name: str) -> Status:
+        """Answer a query for ``name``, assuming that the cluster was empty before the script."""
+        exists = any(name == element.get("id") for element in self.state.builder.root.walk())
+        return Status.YES if exists else Status.NO
+
+    def _cluster_exists(self) -> Status:
+        """Answer a query for the cluster's existence. A script that sets one up finds none until then."""
+        has_setup = re.search(r"\bcluster\s+setup\b", self._source.text)
+        return Status.NO if has_setup and self.state.setup is None else Status.YES
+
+    def _run(self, words: list[str]) -> None:
+        self.calls.append(PcsCall(self.state.line, tuple(words)))
+        group, *others = words
+        verb = others[0] if others else ""
+        self.state.command = " ".join(words[:3])
+        handle = _HANDLERS.get((group, verb))
+        if handle is not None:
+            self.state.verb = verb
+            handle(self.state, others[1:] if group == "cluster" else _options_last(others[1:]))
+        elif group == "property" and "=" in verb:
+            cluster.set_property(self.state, others)
+        elif verb not in _IGNORED.get(group, ("",)) and group not in ("status", "config", "client", "host", "pcsd"):
+            self.state.note_unsupported("")
+
+
+def _fill_credential(word: str) -> str:
+    """Replace an unknown user name or password with a dummy value, since the conversion does not use it."""
+    name, sign, _ = word.partition("=")
+    if sign and not is_known(word) and (is_secret(name) or name in ("login", "username", "userid")):
+        return Word(f"{name}=elsewhere", line_of(word, 0))
+    return word
+
+
+def _without_options(words: list[str]) -> list[str]:
+    """Remove the global options of pcs from ``words``."""
+    remaining, skip = [], False
+    for word in words:
+        if skip:
+            skip = False
+        elif word in _OPTIONS_WITH_VALUE:
+            skip = True
+        elif match := _ASSIGNED.fullmatch(word):  # --group=web
+            remaining += [Word(piece, line_of(word, 0)) for piece in match.groups()]
+        elif word not in ("--force", "--", "sudo"):
+            remaining.append(word)
+    return remaining
+
+
+def _options_last(words: list[str]) -> list[str]:
+    """Move options that precede the resource's name and agent to the end."""
+    leading: list[str] = []
+    options: list[str] = []
+    rest = list(words)
+    while rest and len(leading) < 2:  # the name and the agent
+        word_count = 2 if rest[0] in ("--group", "--before", "--after") else 1
+        (options if rest[0].startswith("--") else leading).extend(rest[:word_count])
+        del rest[:word_count]
+    return [*leading, *rest, *options]
+
+
+def _read(notes: Draft, files: Files) -> None:
+    source, corosync = files["pcs"][0], corosync_of(notes, files)
+    root, setup = parse_pcs(notes, source, with_timeouts=False)
+    if setup is not None and corosync is None:
+        corosync = (source, setup)
+    import_cib(notes, source, root, corosync)
+
+
+register_file_kind(FileKind(
+    name="pcs", order=80, label="a script of pcs commands", precedence=2, read=_read, companions=BESIDE, concatenates=True,
+    pattern=re.compile(rf"^\s*({HISTORY_PREFIX}|"
+                     r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
+                     r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
+                     r"((cluster|resource|stonith|property|constraint|quorum|node)\b|[\"']?\$[@*{])", re.MULTILINE)))
