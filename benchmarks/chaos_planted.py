@@ -42,7 +42,7 @@ from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule
 from fenceline.chaos.worker import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import say
-from fenceline.model.load import load_changed
+from fenceline.model.load import load_with_overrides
 from fenceline.report.stats import bootstrap
 
 _AGENT = Path(__file__).with_name("planted.sh").read_text()
@@ -100,7 +100,7 @@ def struck(outcome: Outcome) -> set[str]:
 @cache
 def _repertoire(*faults: str) -> ScheduleGenerator:
     profile = _PROFILE.model_copy(update={"faults": dict.fromkeys(faults, 1)}) if faults else _PROFILE
-    return ScheduleGenerator(load_changed(_TOPOLOGY, (), _CHANGES, "the benchmark"), profile, title="planted")
+    return ScheduleGenerator(load_with_overrides(_TOPOLOGY, (), _CHANGES, "the benchmark"), profile, title="planted")
 
 
 @cache

@@ -47,7 +47,7 @@ def main() -> int:
                   f"{'model':>8}")
             for percent in options.percent or (1, 2, 5, 10, 20):
                 row = measure(cluster, percent, options.seconds)
-                print(f"{percent:8g} {row} {totem.chance_apart(percent / 100, options.seconds):8.4f}", flush=True)
+                print(f"{percent:8g} {row} {totem.split_probability(percent / 100, options.seconds):8.4f}", flush=True)
         finally:
             cluster.down()
     return 0

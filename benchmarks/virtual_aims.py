@@ -27,7 +27,7 @@ import yaml
 from pytest_bdd.gherkin_parser import get_gherkin_document
 
 from benchmarks.sizes import with_members
-from fenceline.model.load import dump_topology, load_changed
+from fenceline.model.load import dump_topology, load_with_overrides
 
 _FEATURES = Path(__file__).resolve().parents[1] / "features/failover"
 _POWER_CUT = """\
@@ -58,7 +58,7 @@ def _thirty_two(folder: Path, seed: int) -> list[str]:
 
 def _day(folder: Path, seed: int) -> list[str]:
     given = get_gherkin_document(str(_FEATURES / "production.feature"), "utf-8").feature.children[0].scenario.steps[0]
-    site = load_changed("web-iscsi", (), yaml.safe_load(given.docstring.content), "the scenario")
+    site = load_with_overrides("web-iscsi", (), yaml.safe_load(given.docstring.content), "the scenario")
     (folder / "site.yaml").write_text(dump_topology(site))
     (folder / "hourly.yaml").write_text(yaml.safe_dump(_HOURLY))
     return ["-m", "fenceline.cli", "chaos", "run", "site.yaml", "--profile=hourly.yaml", "--driver=virtual", "--keep",

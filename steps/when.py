@@ -21,7 +21,7 @@ from fenceline.steps.words import networks, phrase, when
 @injects("packet-drop")
 def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None:
     """As harness/fenceline/model/totem.py says, for 15 s."""
-    share = Totem.of(context.cluster.topology).tolerated(15)
+    share = Totem.of(context.cluster.topology).tolerated_loss_rate(15)
     context.say(f"  {100 * share:.1f} % of the packets")
     for name in networks(context.cluster.topology, network):
         context.faults.inject("packet-drop", network=name, percent=round(100 * share, 1))

@@ -52,7 +52,7 @@ from tests.fakes import make_cluster
 from tests.judge.logs import green
 from fenceline.judge.verdict import judge
 from fenceline.model.load import load_topology
-from fenceline.model.declared import DAEMONS
+from fenceline.model.declared_daemons import DAEMONS
 from fenceline.machines.drivers import make_driver, resolved_name
 assert DAEMONS["redis"]["port"] == 6379
 assert resolved_name("auto") != "servers" and make_driver("servers", None).boot_time == 90

@@ -23,7 +23,7 @@ import json
 from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.compatibility import misfit
 from fenceline.judge.registry import PROMISES
-from fenceline.model.declared import DAEMONS
+from fenceline.model.declared_daemons import DAEMONS
 from fenceline.model.load import TopologyError, load_topology, parse_topology, topology_schema
 from fenceline.stacks.offers import offers
 from pathlib import Path

@@ -14,7 +14,7 @@ from fenceline.faults.parameters import Text
 from fenceline.faults.step_text import StepText
 from fenceline.journal.journal import open_entries
 from fenceline.model.impact import Impact
-from fenceline.model.load import load_changed
+from fenceline.model.load import load_with_overrides
 
 
 @dataclass(frozen=True)
@@ -188,7 +188,7 @@ PINGED = {"stack": {"ping": {"hosts": ["client"], "dampen": "10s", "monitor": "2
     ("ping-lost", {"pinged": "client"}, PINGED, {"borne_s": 6}),
 ])
 def test_how_a_fault_ends_where_nobody_heals_it(name, parameters, changes, wanted):
-    assert ending_fields(make_fault(name, **parameters), load_changed("web-iscsi", (), changes, "a test")) == wanted
+    assert ending_fields(make_fault(name, **parameters), load_with_overrides("web-iscsi", (), changes, "a test")) == wanted
 
 
 # -- faults as values ----------------------------------------------------------------------------------------------

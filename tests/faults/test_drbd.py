@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.drbd import is_in_sync, repair_split_brain
-from fenceline.model.load import load_changed, load_topology
+from fenceline.model.load import load_with_overrides, load_topology
 from tests.fakes import make_cluster
 
 ONE, OTHER = "node1", "node2"
@@ -156,7 +156,7 @@ def test_a_cluster_that_gave_a_replica_up_is_told_that_its_disk_was_replaced(clu
 def test_a_replica_that_is_filled_slowly_has_the_time_that_this_takes(tmp_path, rate, seconds):
     """Seen: 64M at 500k a second, and BROKEN after two minutes, as the fault "could not be healed". Left to itself,
     DRBD did 800k beside a database."""
-    slow = load_changed("ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test")
+    slow = load_with_overrides("ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test")
     with make_cluster(slow, tmp_path) as made:
         made.drbd[OTHER]["disk"] = "Inconsistent"
         with pytest.raises(FaultError, match=f"waited {seconds} s for both replicas of r0 to be the same"):

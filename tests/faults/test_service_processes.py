@@ -12,7 +12,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.hang import signal_service
 from fenceline.guest.ssh import Result
-from fenceline.model.declared import AgentPart
+from fenceline.model.declared_daemons import AgentResource
 from tests.checks import free_port
 from tests.clocks import PATIENCE, eventually
 
@@ -83,7 +83,7 @@ def hit(cluster):
 
     def do(name, port):
         web = cluster.topology.services["web"]
-        own = AgentPart(kind="resource", agent="systemd:fl-web", port=port)
+        own = AgentResource(kind="resource", agent="systemd:fl-web", port=port)
         group = tuple(own if part.kind == "daemon" else part for part in web.group)
         cluster.topology = cluster.topology.model_copy(
             update={"services": {"web": web.model_copy(update={"group": group})}})

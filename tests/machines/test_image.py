@@ -62,8 +62,8 @@ def test_a_disk_of_ones_own_is_taken_as_it_is(tmp_path):
         image.ensure_image(print, Guest(image=str(tmp_path / "none")))
     with pytest.raises(ValueError, match="packages: nothing is laid over a disk of your own"):
         Guest(image="x", packages=("nginx",))
-    assert Guest(image="x").over(Guest(packages=("nginx",))) == Guest(image="x") == Guest().over(Guest(image="x"))
-    assert Guest(release="trixie").over(Guest(image="x")) == Guest(release="trixie")
+    assert Guest(image="x").merged_over(Guest(packages=("nginx",))) == Guest(image="x") == Guest().merged_over(Guest(image="x"))
+    assert Guest(release="trixie").merged_over(Guest(image="x")) == Guest(release="trixie")
 
 
 def test_key_follows_the_recipe(monkeypatch, tmp_path):

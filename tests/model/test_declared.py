@@ -11,7 +11,7 @@ import yaml
 from fenceline.core.errors import FencelineError
 from fenceline.judge.timeline.history import resource_key
 from fenceline.judge.instances import exclusive_ports
-from fenceline.model.declared import declare
+from fenceline.model.declared_daemons import declare
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, dump_topology, load_topology, parse_topology
 from fenceline.observe.askers import ASKERS
 from tests.model.sample import raw
@@ -27,7 +27,7 @@ def with_redis(part=None, **changes):
 def test_a_daemon_in_a_topology_needs_no_python():
     topology = with_redis()
     service = topology.services["web"]
-    assert (service.port, service.protocol, service.question) == (6379, "redis", "PING")
+    assert (service.port, service.protocol, service.probe_request) == (6379, "redis", "PING")
     assert service.daemon.process_name == "redis-server" and topology.packages == {"redis-server"}
     assert resource_key(service.daemon) == ("listen", 6379)
     assert exclusive_ports(topology) == {6379: "systemd:redis-server of web"}
@@ -130,6 +130,6 @@ def test_stacks_that_can_not(name, words):
 
 
 def test_a_daemon_says_how_often_it_is_asked():
-    assert with_redis({"every": "1s"}).services["web"].asked_every == 1.0
-    assert with_redis().services["web"].asked_every is load_topology("web-iscsi").services["web"].asked_every is None
-    assert load_topology("web-16").services["web"].asked_every == 0.05
+    assert with_redis({"every": "1s"}).services["web"].probe_interval_s == 1.0
+    assert with_redis().services["web"].probe_interval_s is load_topology("web-iscsi").services["web"].probe_interval_s is None
+    assert load_topology("web-16").services["web"].probe_interval_s == 0.05

@@ -6,11 +6,11 @@ import pytest
 import yaml
 
 from fenceline.model.guest import Guest
-from fenceline.model.load import TopologyError, dump_topology, load_changed, load_topology
+from fenceline.model.load import TopologyError, dump_topology, load_with_overrides, load_topology
 
 
 def changed(**changes):
-    return load_changed("web-iscsi", (), changes, "the test")
+    return load_with_overrides("web-iscsi", (), changes, "the test")
 
 
 def test_all_guests_are_debian_12_unless_it_is_said():
@@ -36,7 +36,7 @@ def test_a_nodes_guest_is_laid_over_the_topologys():
     ("web-upgrade", None, "bookworm"),
 ])
 def test_the_release_that_is_asked_for_is_that_of_who_says_nothing(name, changes, release):
-    topology = load_changed(name, (), changes, "the test", "trixie")
+    topology = load_with_overrides(name, (), changes, "the test", "trixie")
     assert {topology.guest_of(node).release for node in topology.nodes} == {release}
 
 

@@ -19,8 +19,8 @@ from fenceline.model.load import (
     dump_topology,
     find_topology,
     known_topologies,
-    lasting_name,
-    load_changed,
+    stable_name,
+    load_with_overrides,
     load_topology,
     parse_topology,
     topology_schema,
@@ -569,12 +569,12 @@ def test_a_file_that_no_name_finds_is_said_by_its_full_path(tmp_path, monkeypatc
     path = tmp_path / "mine.yaml"
     path.write_text(yaml.safe_dump(raw()))
     monkeypatch.chdir(tmp_path)
-    assert lasting_name("mine.yaml") == lasting_name(str(path)) == str(path)
-    assert lasting_name("mine.yaml", [tmp_path]) == "mine"
-    assert lasting_name("web-iscsi") == "web-iscsi"
+    assert stable_name("mine.yaml") == stable_name(str(path)) == str(path)
+    assert stable_name("mine.yaml", [tmp_path]) == "mine"
+    assert stable_name("web-iscsi") == "web-iscsi"
     # another one has its name
     (tmp_path / "web-iscsi.yaml").write_text(yaml.safe_dump(raw()))
-    assert lasting_name("web-iscsi.yaml") == str(tmp_path / "web-iscsi.yaml")
+    assert stable_name("web-iscsi.yaml") == str(tmp_path / "web-iscsi.yaml")
 
 
 def test_an_own_one_hides_the_shipped_one_of_its_name(tmp_path):
@@ -654,7 +654,7 @@ def test_where_a_service_may_run(domain, nodes):
 
 def test_what_is_laid_over_a_topology_can_also_take_away():
     assert load_topology("web-iscsi").fencing.delay == {"rs-02": 4.0}
-    gone = load_changed("web-iscsi", (), {"fencing": {"delay": {}}}, "the test")
+    gone = load_with_overrides("web-iscsi", (), {"fencing": {"delay": {}}}, "the test")
     assert gone.fencing.delay == {} and gone.fencing.method == "ipmi"
 
 
@@ -663,11 +663,11 @@ def test_a_file_may_need_what_is_laid_over_it(tmp_path):
     file = tmp_path / "late.yaml"
     file.write_text(yaml.safe_dump(raw(fencing__bmc_supply="node")))
     with pytest.raises(TopologyError, match="late.yaml"):
-        load_changed(str(file), (), None, "the test")
+        load_with_overrides(str(file), (), None, "the test")
     with pytest.raises(TopologyError, match="as the test changes it"):
-        load_changed(str(file), (), {"form_deadline": "60s"}, "the test")
-    assert load_changed(str(file), (), {"mistakes": ["bmc-on-node-supply"]}, "the test").fencing.bmc_supply == "node"
-    assert load_changed(str(file), (), {"fencing": {"bmc_supply": "own"}}, "the test").mistakes == ()
+        load_with_overrides(str(file), (), {"form_deadline": "60s"}, "the test")
+    assert load_with_overrides(str(file), (), {"mistakes": ["bmc-on-node-supply"]}, "the test").fencing.bmc_supply == "node"
+    assert load_with_overrides(str(file), (), {"fencing": {"bmc_supply": "own"}}, "the test").mistakes == ()
 
 
 def test_every_field_is_on_its_page():

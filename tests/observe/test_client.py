@@ -115,7 +115,7 @@ class NoSocket:
 def silent(world, kind, connected=True, asked_every=None, asked=lambda question: None):
     """A client of that ``kind`` whose connections are taken, or not, and answered by nobody; ``asked`` is told."""
     about = topology(80)
-    about.services["web"].asked_every = asked_every
+    about.services["web"].probe_interval_s = asked_every
     observer = kind(Thing(tcp_socket=NoSocket), about, world.log, world.loop)
 
     def ask(target):
@@ -200,7 +200,7 @@ def test_the_client_behind_a_router_asks_from_there_and_confuses_nobody(log, loo
 
 def test_what_is_not_asked_at_a_vip_is_not_asked_by_way_of_a_router(log, loop):
     about = topology(80)
-    about.services["web"].asked_at_vip = False
+    about.services["web"].is_probed_at_vip = False
     assert RoutedClientObserver(Thing(tcp_socket=socket.socket), about, log, loop).services == ()
 
 

@@ -13,7 +13,7 @@ from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.image import find_image
 from fenceline.machines.virtual.build import find_kernel
-from fenceline.model.load import load_changed
+from fenceline.model.load import load_with_overrides
 from fenceline.observe.log import EventLog
 from tests.fabrics import skip_unless
 from tests.machines.test_contract import libvirt_world, spec  # noqa: F401 - the first is a fixture
@@ -22,7 +22,7 @@ from tests.machines.test_contract import libvirt_world, spec  # noqa: F401 - the
 @contextlib.contextmanager
 def booted(driver: str, folder: Path) -> Iterator[Cluster]:
     """The machines of web-iscsi, without their cluster software."""
-    topology = load_changed("web-iscsi", (), {"stack": {"start": "never"}}, "the test")
+    topology = load_with_overrides("web-iscsi", (), {"stack": {"start": "never"}}, "the test")
     log = EventLog(folder / "events.jsonl", make_clock(driver, seed=1))
     cluster = Cluster(topology, log, folder / "consoles", ClusterOptions(driver))
     try:

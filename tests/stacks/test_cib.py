@@ -6,7 +6,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from fenceline.model.load import TOPOLOGY_DIR, load_changed, load_topology, parse_topology
+from fenceline.model.load import TOPOLOGY_DIR, load_with_overrides, load_topology, parse_topology
 from fenceline.stacks.pacemaker.cib import cib_xml
 from tests.model.sample import raw
 
@@ -265,7 +265,7 @@ class TestActiveOnAll:
 
 def test_two_replicated_disks_of_a_group_are_both_promoted_where_it_runs():
     """Data and log on disks of their own: a group that was bound to the first alone could start without the second."""
-    topology = load_changed("ledger-drbd", (), {
+    topology = load_with_overrides("ledger-drbd", (), {
         "storage": {"drbd": [{"name": name, "size": "64M", "filesystem": "ext4"} for name in ("r0", "r1")]},
         "services": {"ledger": {"group": [
             {"kind": "filesystem", "drbd": "r0", "mountpoint": "/srv/ledger"},

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.guest.seed import Seed
-from fenceline.model.load import load_changed, load_topology, parse_topology
+from fenceline.model.load import load_with_overrides, load_topology, parse_topology
 from fenceline.stacks.offers import lacking, offers
 from fenceline.stacks.pacemaker import sbd
 from fenceline.stacks.pacemaker.stack import PacemakerStack
@@ -74,7 +74,7 @@ def test_a_member_feeds_its_watchdog_and_starts_corosync_when_the_disk_is_there(
 @pytest.mark.parametrize(("said", "told", "looks"), [("0s", "no", 300), ("12s", "12", 420)])
 def test_a_member_that_boots_fast_may_wait(said, told, looks):
     """Seen: it was back 2 s after its pill, heard of its own fencing when msgwait was over, and stopped for good."""
-    topology = load_changed("web-iscsi-sbd", (), {"fencing": {"sbd": {"delay_start": said}}}, "the test")
+    topology = load_with_overrides("web-iscsi-sbd", (), {"fencing": {"sbd": {"delay_start": said}}}, "the test")
     seed = seeds(topology, "rs-01")
     assert f"SBD_DELAY_START={told}" in seed.files["/etc/default/sbd"][0].splitlines()
     assert any(f"seq {looks})" in line for line in seed.late), "it is not given up meanwhile"

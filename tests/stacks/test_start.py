@@ -3,7 +3,7 @@
 import pytest
 
 from fenceline.guest.seed import Seed
-from fenceline.model.load import TopologyError, load_changed
+from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.scenario.needs import topology_of
 from fenceline.stacks.base import make_stack
 from tests.fakes import SimpleNamespace
@@ -11,7 +11,7 @@ from tests.fakes import SimpleNamespace
 
 def started(name, start):
     """What of its cluster software the boot of ``name``'s first member starts."""
-    topology = load_changed(name, (), {"stack": {"start": start}}, "a test")
+    topology = load_with_overrides(name, (), {"stack": {"start": start}}, "a test")
     seed = Seed()
     make_stack(topology, {}, "secret", lambda node: True).seed_member(topology.cluster_nodes[0], seed)
     said = "\n".join(seed.units + [line for line in seed.late if "start" in line])
@@ -21,7 +21,7 @@ def started(name, start):
 @pytest.mark.parametrize("name", ["web-iscsi", "web-iscsi-sbd", "web-iscsi-qdevice", "web-nfs-heartbeat",
                                   "lvs-keepalived"])
 def test_it_starts_at_boot_or_never(name):
-    topology = load_changed(name, (), None, "a test")
+    topology = load_with_overrides(name, (), None, "a test")
     assert started(name, "boot") == set(topology.stack.units(topology))
     assert started(name, "never") == set()
 

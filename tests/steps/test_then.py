@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Undecided
 from fenceline.machines.protocol import Power
-from fenceline.model.load import load_changed, load_topology
+from fenceline.model.load import load_with_overrides, load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.demands import NotInTime
 from fenceline.steps import then
@@ -252,7 +252,7 @@ def test_a_port_that_two_services_have_tells_of_neither(stage):
 def test_a_service_that_shows_nothing_runs_where_the_cluster_says(tmp_path):
     """An agent without port, address or disk: nobody holds a part of it that could be seen, wherever it runs."""
     alone = {"services": {"web": {"group": [{"kind": "resource", "agent": "ocf:pacemaker:Dummy"}]}}}
-    with make_cluster(load_changed("web-iscsi", [], alone, "a test"), tmp_path) as cluster:
+    with make_cluster(load_with_overrides("web-iscsi", [], alone, "a test"), tmp_path) as cluster:
         scene = make_scene(cluster, tmp_path, "web")
         red(then.runs_nowhere, scene, "web", SOON, match="no node to hold a part of web")
         red(then.node_stops, scene, A, "web", SOON, match="rs-01 to have stopped web")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core import trust
-from fenceline.model.declared import DAEMONS
+from fenceline.model.declared_daemons import DAEMONS
 from tests.untrusted.inputs import SECRET
 
 

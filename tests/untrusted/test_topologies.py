@@ -13,9 +13,9 @@ from fenceline.daemons import tables
 from fenceline.guest.seed import Seed
 from fenceline.machines import rootfs
 from fenceline.machines.image import ImageError, ensure_image
-from fenceline.model.declared import DAEMONS
+from fenceline.model.declared_daemons import DAEMONS
 from fenceline.model.guest import Guest
-from fenceline.model.load import TopologyError, load_changed, load_topology
+from fenceline.model.load import TopologyError, load_with_overrides, load_topology
 from fenceline.stacks.pacemaker import own
 from fenceline.storage.disks import make_disk
 from tests.untrusted.inputs import SECRET, write_topology
@@ -50,7 +50,7 @@ HOST_PATHS = {
 @pytest.mark.parametrize("field", GUEST_PATHS)
 def test_a_guest_path_stays_inside_the_guest(field, path):
     with pytest.raises(TopologyError, match=field):
-        load_changed("web-iscsi", (), GUEST_PATHS[field](path), "the test")
+        load_with_overrides("web-iscsi", (), GUEST_PATHS[field](path), "the test")
 
 
 def test_the_writers_refuse_what_did_not_pass_the_model(tmp_path, host):
@@ -101,7 +101,7 @@ def test_a_host_path_outside_the_project_needs_the_option(field, project, host):
         with pytest.raises(TopologyError, match=f"{field}: .*--allow-path"):
             load_topology(str(write_topology(project / "topologies/outside.yaml", changes)))
         with pytest.raises(TopologyError, match=f"{field}: .*--allow-path"):
-            load_changed("web-iscsi", (), changes, "the test")
+            load_with_overrides("web-iscsi", (), changes, "the test")
     assert main(["topology", "check", "--allow-path", str(host), "outside"]) == 0
 
 
@@ -111,12 +111,12 @@ def test_a_link_below_a_named_folder_may_not_lead_outside(field, project, host):
     (project / "data/files/relay").symlink_to(project / "features")
     (project / "features/x.deb").symlink_to(host / "secret")
     with pytest.raises(TopologyError, match=r"x\.deb leads to"):
-        load_changed("web-iscsi", (), HOST_PATHS[field](str(project / "data")), "the test")
+        load_with_overrides("web-iscsi", (), HOST_PATHS[field](str(project / "data")), "the test")
 
 
 @pytest.mark.parametrize("name", ["setup.sh", "files", "files/secret"])
 def test_a_link_that_appears_in_the_configuration_later_is_not_followed(name, project, host):
-    topology = load_changed("web-iscsi", (), {"stack": {"config": str(project / "adopted")}}, "the test")
+    topology = load_with_overrides("web-iscsi", (), {"stack": {"config": str(project / "adopted")}}, "the test")
     link = project / "adopted" / name
     link.parent.mkdir(parents=True)
     link.symlink_to(host if name == "files" else host / "secret")
@@ -191,6 +191,6 @@ def test_a_malformed_document_gets_a_message(text, message, project):
 def test_a_collection_in_place_of_a_name_gets_a_message(name):
     for changes in ({"stack": {"kind": name}}, group({"kind": name}), group({"kind": "daemon", "name": name})):
         with pytest.raises(TopologyError):
-            load_changed("web-iscsi", (), changes, "the test")
+            load_with_overrides("web-iscsi", (), changes, "the test")
     with pytest.raises(KeyError, match="no daemon"):
         DAEMONS.find(name)

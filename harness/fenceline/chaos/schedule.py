@@ -31,7 +31,7 @@ from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import NODE, types_of
 from fenceline.model.documents import errors_text, read_mapping
 from fenceline.model.host_access import named_folders
-from fenceline.model.load import check_executable, check_paths, find_topology, is_own_topology, load_changed
+from fenceline.model.load import check_executable, check_paths, find_topology, is_own_topology, load_with_overrides
 from fenceline.model.strict import SingleLine, Strict
 from fenceline.model.topology import Topology
 from fenceline.model.units import Duration
@@ -153,7 +153,7 @@ def topology_of(schedule: Schedule, own: Sequence[Path] = ()) -> Topology:
             or a host path that was not allowed.
         ScheduleError: it has changed since the schedule was drawn, or has no such service.
     """
-    topology = load_changed(schedule.topology, own, schedule.changes, "the schedule")
+    topology = load_with_overrides(schedule.topology, own, schedule.changes, "the schedule")
     check_executable(topology, find_topology(schedule.topology, own), own,
                      f"topology {schedule.topology!r} of the schedule")
     service_of(topology, schedule.service)

@@ -30,12 +30,12 @@ class Guests:
     def __init__(self, topology: Topology, debs: tuple[str, ...], progress: Progress,
                  ensure: Callable[[Progress, Guest], GuestImage] = ensure_image) -> None:
         over = Guest(debs=debs)
-        made = {node: over.over(topology.guest_of(node)) for node in topology.nodes}
+        made = {node: over.merged_over(topology.guest_of(node)) for node in topology.nodes}
         #: By node: what it has now.
         self.images = {node: ensure(progress, guest) for node, guest in made.items()}
         self._first = dict(self.images)
         # beforehand: a cluster in the middle of its upgrade can't wait for a build
-        self._newer = {node: ensure(progress, over.over(topology.upgraded_guest_of(node)))
+        self._newer = {node: ensure(progress, over.merged_over(topology.upgraded_guest_of(node)))
                        for node in topology.nodes} if topology.upgrade else {}
         self._laid_over = sorted({path.name.partition("_")[0] for guest in made.values() for path in deb_files(guest)})
 

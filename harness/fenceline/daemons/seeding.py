@@ -5,8 +5,8 @@ from __future__ import annotations
 from fenceline.daemons import container, declared, nfs_server
 from fenceline.daemons.virtual_machine import machine
 from fenceline.guest.seed import Seed
-from fenceline.model.declared import AgentPart
-from fenceline.model.machines import is_machine
+from fenceline.model.declared_daemons import AgentResource
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Daemon, Service, Topology
 
 #: The agent of a part ``export``.
@@ -16,7 +16,7 @@ EXPORT_AGENT = nfs_server.AGENT
 def seed_daemon(seed: Seed, name: str, service: Service) -> None:
     """Gives the node of ``seed`` what the daemon of ``service`` needs, if it has one."""
     if isinstance(service.daemon, Daemon):
-        service.daemon.about.seed(seed, name, service)
+        service.daemon.daemon_kind.seed(seed, name, service)
     container.seed_container(seed, service)
     machine.seed_machine(seed, name, service)
     declared.seed_declared(seed, name, service)
@@ -24,13 +24,13 @@ def seed_daemon(seed: Seed, name: str, service: Service) -> None:
 
 def agent_parameters(name: str, service: Service) -> dict[str, str]:
     """The parameters of the OCF agent of ``service``'s daemon."""
-    if isinstance(service.daemon, AgentPart):
+    if isinstance(service.daemon, AgentResource):
         return declared.parameters(name, service, service.daemon)
-    if is_machine(service):
+    if is_virtual_machine(service):
         return machine.parameters(name)
     if container.is_container(service):
         return container.parameters(service)
-    return service.daemon.about.parameters(name, service)
+    return service.daemon.daemon_kind.parameters(name, service)
 
 
 def export_parameters(topology: Topology, service: Service) -> dict[str, str]:

@@ -242,7 +242,7 @@ class ServiceStop(_ProcessHang):
 
     def _process_name(self, cluster: ClusterHandle) -> str:
         daemon = service_daemon(cluster, self.service)
-        if daemon.ended_by:
+        if daemon.kill_command:
             raise FaultError(f"{self.service} runs as kernel threads, which a signal cannot stop")
         return daemon.process_name
 

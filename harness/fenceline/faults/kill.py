@@ -168,9 +168,9 @@ class ServiceKill(OneShot, OnNode):
 
     def inject(self, cluster: ClusterHandle) -> None:
         daemon = service_daemon(cluster, self.service)
-        if not daemon.ended_by:
+        if not daemon.kill_command:
             signal_service(cluster, self.node, self.service, "SIGSTOP", "SIGKILL")
-        elif not cluster.session(self.node).run(daemon.ended_by, within=15, check=False).ok:
+        elif not cluster.session(self.node).run(daemon.kill_command, within=15, check=False).ok:
             raise FaultError(f"no {daemon.name} runs on {self.node}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from fenceline.machines.frames import Watch
 from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
-from fenceline.model.shape import Line
+from fenceline.model.topology_fields import LinkQuality
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -94,7 +94,7 @@ class _LostLinks(BridgeRule, OnCluster):
         if not ports:
             return {"rule": "there", "silent": off}
         # what had passed the switch before is still on its way, and no event tells when it has come
-        lines = [cluster.topology.networks[network].line or Line() for network, _, _ in ports]
+        lines = [cluster.topology.networks[network].line or LinkQuality() for network, _, _ in ports]
         cluster.clock.sleep(2 * max(line.latency + line.jitter for line in lines))
         sent, heard = self._count(cluster, ports, _WINDOW)
         if not all(sent):

@@ -11,7 +11,7 @@ from typing import Any
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import KeyPair
 from fenceline.model.addressing import address, device, mac
-from fenceline.model.machines import is_machine
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Topology
 
 #: What the image was built in kept packages from starting their services; in a machine they may, as anywhere.
@@ -99,14 +99,14 @@ def _address_lines(topology: Topology, node: str) -> list[str]:
 def _agent_settings(topology: Topology, node: str) -> dict:
     is_member = topology.nodes[node].role == "cluster"
     every = topology.services if node in topology.service_nodes else {}
-    services = [service for service in every.values() if not is_machine(service)]
+    services = [service for service in every.values() if not is_virtual_machine(service)]
     return {
         "device": None,  # the agent finds the serial line of its driver
         "mountpoints": [part.mountpoint for service in services for part in service.filesystems],
         "addresses": [str(part.address) for service in services for part in service.vips],
         "ports": [daemon.port for service in services for daemon in service.daemons],
         "machines": {name: {"ip": str(service.vip.address), "port": service.port}
-                     for name, service in every.items() if is_machine(service)},
+                     for name, service in every.items() if is_virtual_machine(service)},
         "logs": [topology.stack.log_file] if is_member else [],
         "lines": _told_lines(topology, node),
         "membership": {"kind": topology.stack.kind, "self": node, "nodes": list(topology.cluster_nodes),

@@ -30,7 +30,7 @@ def answer_s(topology: Topology) -> float:
     """How long (s) the cluster may take from the end of a fault until it has done the last thing that it began for it:
     to notice, to decide, to wait for the head start of the other one and for its fencing."""
     fencing = topology.fencing
-    waits = fencing.waits_s
+    waits = fencing.max_delay_s
     if fencing.sbd is not None:
         waits += fencing.sbd.watchdog_timeout + fencing.sbd.message_wait
     return topology.stack.notice_s + waits + DECIDING_S

@@ -307,7 +307,7 @@ def _recovery_s(history: History, outage: Outage, excused_ns: int, when: list[tu
             for host in hosts for off in history.power.get(host, ())):
         return deadline_s
     in_vain_s = slower * max(common_impacts.MONITOR_TIMEOUT_S + topology.stack.action_timeout_s,
-                             topology.fencing.timeout * len(topology.fencing.in_order))
+                             topology.fencing.timeout * len(topology.fencing.effective_levels))
     if all(quorate_parts(topology, cost) for cost in states):
         return in_vain_s
     formed_ns = history.first_quorate_ns(excused_ns)

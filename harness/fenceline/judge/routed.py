@@ -41,7 +41,7 @@ def behind_a_router(history: History) -> CheckResult:
     for name, service in history.topology.services.items():
         if not requests_of(history, name, ROUTED):
             # a log of before there was such a client tells of none
-            if history.by_kind.get("wire.watch") and service.asked_at_vip:
+            if history.by_kind.get("wire.watch") and service.is_probed_at_vip:
                 tally.add(Verdict.UNKNOWN, history.start_ns, f"no client behind a router asked {name}")
             continue
         mine = owed(history, (outage for outage in found if outage.service == name))

@@ -1,5 +1,4 @@
-"""What must hold where a service runs on all nodes at once, and where they share a file system. Each problem starts
-with the path to its field."""
+"""Validation of services that are active on all nodes, and of cluster file systems."""
 
 from __future__ import annotations
 
@@ -10,59 +9,56 @@ from fenceline.model.stack import stacks_with
 
 if TYPE_CHECKING:
     from fenceline.model.service import Service
-    from fenceline.model.shape import Shape
+    from fenceline.model.topology_fields import TopologyFields
 
 
-def cluster_problems(topology: Shape) -> list[str]:
-    """Everything that is inconsistent, one line each; empty if nothing is."""
-    found = []
+def cluster_problems(topology: TopologyFields) -> list[str]:
+    """Return one line per problem, each starting with the path to the field."""
+    problems = []
     for name, service in topology.services.items():
-        found += _service(topology, f"services.{name}", service)
-        found += [f"services.{name}.apart_from: {other!r} is on every node" for other in service.apart_from
+        problems += _service_problems(topology, f"services.{name}", service)
+        problems += [f"services.{name}.apart_from: {other!r} is on every node" for other in service.apart_from
                   if other in topology.services and topology.services[other].active == "all"]
     if topology.cluster_mountpoints:
-        found += _lock_manager(topology)
-    return found
+        problems += _lock_manager_problems(topology)
+    return problems
 
 
-def _service(topology: Shape, path: str, service: Service) -> list[str]:
-    found = []
-    for index, part in enumerate(service.group):
-        where = f"{path}.group.{index}"
-        if part.kind == "filesystem":
-            fstype = topology.filesystem_type(part)
-            if fstype in CLUSTER_FILESYSTEMS and part.monitor_depth:
-                found.append(f"{where}.monitor_depth: say 0: a check that reads or writes would take a file "
-                             "system that is frozen for a failed one")
+def _service_problems(topology: TopologyFields, path: str, service: Service) -> list[str]:
+    problems = []
+    for index, resource in enumerate(service.group):
+        resource_path = f"{path}.group.{index}"
+        if resource.kind == "filesystem":
+            fstype = topology.filesystem_type(resource)
+            if fstype in CLUSTER_FILESYSTEMS and resource.monitor_depth:
+                problems.append(f"{resource_path}.monitor_depth: set it to 0: a monitor that reads or writes would mistake a frozen file system for a failed one")
             if service.active == "all" and fstype not in {None, *CLUSTER_FILESYSTEMS}:
-                found.append(f"{where}: {fstype} on all nodes at once would be destroyed; it takes "
-                             f"{' or '.join(sorted(CLUSTER_FILESYSTEMS))}")
-            if service.active == "all" and service.is_ledger and "localflocks" in part.options.split(","):
-                found.append(f"{where}.options: localflocks: the ledger's locks would hold on one node only")
-        if part.kind == "vip" and service.active == "all":
-            found.append(f"{where}: a service that is active on all nodes has no VIP: each node answers on its own "
+                problems.append(f"{resource_path}: {fstype} on all nodes at once would be corrupted; use {' or '.join(sorted(CLUSTER_FILESYSTEMS))}")
+            if service.active == "all" and service.supports_appends and "localflocks" in resource.options.split(","):
+                problems.append(f"{resource_path}.options: localflocks: the ledger's locks would hold on one node only")
+        if resource.kind == "vip" and service.active == "all":
+            problems.append(f"{resource_path}: a service that is active on all nodes has no VIP: each node answers on its own "
                          "address")
     if service.active == "all":
         if not topology.stack.manages_resources:
-            found.append(f"{path}.active: all is for the stack {stacks_with('manages_resources')}, not "
+            problems.append(f"{path}.active: all is for the stack {stacks_with('manages_resources')}, not "
                          f"{topology.stack.kind}")
         if service.after or service.colocated_with or service.apart_from:
-            found.append(f"{path}: others may be bound to a service that is active on all nodes, it is bound to none")
+            problems.append(f"{path}: a service that is active on all nodes cannot have after, colocated_with or apart_from; other services may depend on it")
         if service.domain.restricted or service.domain.failback:
-            found.append(f"{path}.domain: nothing to restrict or to fail back where the service is active on all nodes")
-    return found
+            problems.append(f"{path}.domain: nothing to restrict or to fail back where the service is active on all nodes")
+    return problems
 
 
-def _lock_manager(topology: Shape) -> list[str]:
+def _lock_manager_problems(topology: TopologyFields) -> list[str]:
     stack = topology.stack
     if not stack.on_corosync:
-        return [f"stack.kind: a cluster file system takes its locks by Corosync's membership, not by {stack.kind}'s"]
-    found = []
+        return [f"stack.kind: a cluster file system needs Corosync's membership for its locks, which {stack.kind} does not provide"]
+    problems = []
     if stack.runs_own_configuration:
-        return found
+        return problems
     if stack.quorum.without_quorum != "freeze":
-        found.append(f"stack.quorum.without_quorum: say freeze, not {stack.quorum.without_quorum}: a cluster file "
-                     "system can't be stopped without the quorum that its locks wait for")
+        problems.append(f"stack.quorum.without_quorum: use freeze, not {stack.quorum.without_quorum}: a cluster file system cannot be stopped without quorum, because its locks wait for it")
     if len(topology.networks_with("heartbeat")) > 1:
-        found.append("networks: the lock manager speaks over one heartbeat network (its SCTP is not set up)")
-    return found
+        problems.append("networks: the lock manager supports only one heartbeat network here (SCTP is not set up)")
+    return problems

@@ -1,4 +1,4 @@
-"""What must hold between the fields of a topology. Each problem starts with the path to its field."""
+"""Validation across the fields of a topology. Each problem starts with the path to its field."""
 
 from __future__ import annotations
 
@@ -15,124 +15,123 @@ from fenceline.model.addressing import (
 )
 from fenceline.model.cluster_rules import cluster_problems
 from fenceline.model.daemon import DAEMON_KINDS
-from fenceline.model.declared_rules import declared_problems
+from fenceline.model.declared_daemon_rules import declared_problems
 from fenceline.model.fencing_rules import fencing_problems
-from fenceline.model.machines import machine_problems
-from fenceline.model.placement import placement_problems
+from fenceline.model.virtual_machines import virtual_machine_problems
+from fenceline.model.placement_rules import placement_problems
 from fenceline.model.stack import stacks_with
 from fenceline.model.stack_rules import stack_problems
 from fenceline.model.storage import StorageKind, storage_kinds_in, storage_kinds
 
 if TYPE_CHECKING:
     from fenceline.model.service import Filesystem
-    from fenceline.model.shape import Shape
+    from fenceline.model.topology_fields import TopologyFields
 
 
-def problems(topology: Shape) -> list[str]:
-    """Everything that is inconsistent in ``topology``, one line each; empty if nothing is."""
-    return [*_networks(topology), *_nodes(topology), *_addresses(topology), *_storage(topology),
+def topology_problems(topology: TopologyFields) -> list[str]:
+    """Return all inconsistencies in ``topology``, one line each."""
+    return [*_network_problems(topology), *_node_problems(topology), *_address_problems(topology), *_storage_problems(topology),
             *fencing_problems(topology),
-            *_services(topology), *_daemons(topology), *declared_problems(topology), *placement_problems(topology),
-            *cluster_problems(topology), *machine_problems(topology), *stack_problems(topology)]
+            *_service_problems(topology), *_daemon_problems(topology), *declared_problems(topology), *placement_problems(topology),
+            *cluster_problems(topology), *virtual_machine_problems(topology), *stack_problems(topology)]
 
 
-def _networks(topology: Shape) -> list[str]:
-    found = []
-    for role, use in (("heartbeat", "the members hear each other there"),
-                      ("management", "Fenceline reaches the machines there, with fencing devices and without")):
+def _network_problems(topology: TopologyFields) -> list[str]:
+    problems = []
+    for role, reason in (("heartbeat", "it carries the members' heartbeats"),
+                      ("management", "Fenceline needs it to reach the machines, even without fence devices")):
         if not topology.networks_with(role):
-            found.append(f"networks: no network has the role {role}: {use}")
+            problems.append(f"networks: no network has the role {role}: {reason}")
     if topology.services and not topology.networks_with("service"):
-        found.append("networks: services need a network with the role service")
+        problems.append("networks: services need a network with the role service")
     for role in ("management", "storage", "service"):
         if len(topology.networks_with(role)) > 1:
-            found.append(f"networks: more than one network has the role {role}")
+            problems.append(f"networks: more than one network has the role {role}")
     prefix = longest_prefix(node.role for node in topology.nodes.values())
     for name, network in topology.networks.items():
         if network.subnet.prefixlen > prefix:
-            found.append(f"networks.{name}.subnet: {network.subnet} is too small, take a /{prefix}")
+            problems.append(f"networks.{name}.subnet: {network.subnet} is too small, use a /{prefix}")
         if not network.subnet.is_private:
-            found.append(f"networks.{name}.subnet: {network.subnet} is not a private range")
+            problems.append(f"networks.{name}.subnet: {network.subnet} is not a private range")
         if network.subnet.is_loopback:
-            found.append(f"networks.{name}.subnet: {network.subnet} is the loopback range")
-    for (one, a), (other, b) in combinations(topology.networks.items(), 2):
-        if a.subnet.overlaps(b.subnet):
-            found.append(f"networks.{other}.subnet: {b.subnet} overlaps with networks.{one}.subnet {a.subnet}")
-    return found
+            problems.append(f"networks.{name}.subnet: {network.subnet} is the loopback range")
+    for (first_name, first), (second_name, second) in combinations(topology.networks.items(), 2):
+        if first.subnet.overlaps(second.subnet):
+            problems.append(f"networks.{second_name}.subnet: {second.subnet} overlaps with networks.{first_name}.subnet {first.subnet}")
+    return problems
 
 
-def _own_addresses(topology: Shape, network: str) -> dict[object, str]:
-    """{address: the machine that has it of its own}."""
+def _fixed_addresses(topology: TopologyFields, network: str) -> dict[object, str]:
+    """Return {address: machine} for the fixed addresses in ``network``."""
     return {address(topology, node, network): node for node in topology.nodes_in(network)}
 
 
-def _addresses(topology: Shape) -> list[str]:
-    found = []
+def _address_problems(topology: TopologyFields) -> list[str]:
+    problems = []
     for name, node in topology.nodes.items():
-        for network, told in node.addresses.items():
+        for network, configured in node.addresses.items():
             path = f"nodes.{name}.addresses.{network}"
             if network not in topology.networks_of(name):
-                found.append(f"{path}: {name} is not plugged into {network!r}")
-            elif told not in topology.networks[network].subnet:
-                found.append(f"{path}: {told} is not in {topology.networks[network].subnet}")
+                problems.append(f"{path}: {name} is not plugged into {network!r}")
+            elif configured not in topology.networks[network].subnet:
+                problems.append(f"{path}: {configured} is not in {topology.networks[network].subnet}")
         for network in topology.networks_with("management"):
             if node.bmc is not None and node.bmc not in topology.networks[network].subnet:
-                found.append(f"nodes.{name}.bmc: {node.bmc} is not in {topology.networks[network].subnet}")
-    if found:
-        return found
+                problems.append(f"nodes.{name}.bmc: {node.bmc} is not in {topology.networks[network].subnet}")
+    if problems:
+        return problems
     for network in topology.networks:
-        seen: dict[object, str] = {}
+        owners: dict[object, str] = {}
         for node in topology.nodes:
             if network in topology.networks_of(node):
-                own = address(topology, node, network)
-                if seen.setdefault(own, node) != node:
-                    found.append(f"nodes.{node}.addresses.{network}: {own} is {seen[own]}'s already")
+                node_address = address(topology, node, network)
+                if owners.setdefault(node_address, node) != node:
+                    problems.append(f"nodes.{node}.addresses.{network}: {node_address} is already used by {owners[node_address]}")
         for node in topology.service_nodes if topology.networks[network].role == "management" else ():
-            own = bmc_address(topology, node)
-            if seen.setdefault(own, f"the BMC of {node}") != f"the BMC of {node}":
-                found.append(f"nodes.{node}.bmc: {own} is {seen[own]}'s already")
-    return found
+            node_address = bmc_address(topology, node)
+            if owners.setdefault(node_address, f"the BMC of {node}") != f"the BMC of {node}":
+                problems.append(f"nodes.{node}.bmc: {node_address} is already used by {owners[node_address]}")
+    return problems
 
 
-def _nodes(topology: Shape) -> list[str]:
-    found = []
+def _node_problems(topology: TopologyFields) -> list[str]:
+    problems = []
     if not topology.cluster_nodes:
-        found.append("nodes: no node has the role cluster")
-    for role, most in MAX_OF_ROLE.items():
+        problems.append("nodes: no node has the role cluster")
+    for role, limit in MAX_OF_ROLE.items():
         count = len(topology.nodes_with(role))
-        if count > most:
-            found.append(f"nodes: {count} machines with the role {role}, at most {most} are supported")
+        if count > limit:
+            problems.append(f"nodes: {count} machines with the role {role}, at most {limit} are supported")
     if CLIENT_NAME in topology.nodes:
-        found.append(f"nodes.{CLIENT_NAME}: this name means Fenceline's own address among the clients")
+        problems.append(f"nodes.{CLIENT_NAME}: this name is reserved for Fenceline's own client address")
     for name, node in topology.nodes.items():
         for network in node.networks or ():
             if network not in topology.networks:
-                found.append(f"nodes.{name}.networks: there is no network {network!r}; "
+                problems.append(f"nodes.{name}.networks: there is no network {network!r}; "
                              f"there are {', '.join(topology.networks)}")
         if node.networks is not None:
             for management in topology.networks_with("management"):
                 if management not in node.networks:
-                    found.append(f"nodes.{name}.networks: {management!r} (management) is missing; "
+                    problems.append(f"nodes.{name}.networks: {management!r} (management) is missing; "
                                  "the harness reaches the node through it")
         if node.memory < 192 * 2**20:
-            found.append(f"nodes.{name}.memory: {node.memory // 2**20}M is too little to boot, take at least 256M")
-    return found
+            problems.append(f"nodes.{name}.memory: {node.memory // 2**20}M is too little to boot, use at least 256M")
+    return problems
 
 
-def _storage(topology: Shape) -> list[str]:
-    found = [problem for kind in storage_kinds_in(topology) for problem in kind.problems(topology)]
+def _storage_problems(topology: TopologyFields) -> list[str]:
+    problems = [problem for kind in storage_kinds_in(topology) for problem in kind.problems(topology)]
     served: dict[str, StorageKind] = {}
     for kind in storage_kinds_in(topology):
         host = kind.host(topology)
         if host in served:
-            found.append(f"storage.{kind.name}.{kind.host_field}: {host!r} is {served[host].host_title} already; its "
-                         "disks are numbered once")
+            problems.append(f"storage.{kind.name}.{kind.host_field}: {host!r} is already {served[host].host_title}; a host can serve only one kind of storage")
         elif host is not None:
             served[host] = kind
-    return found
+    return problems
 
 
-def _real_servers(topology: Shape, path: str, names: tuple[str, ...]) -> list[str]:
+def _real_server_problems(topology: TopologyFields, path: str, names: tuple[str, ...]) -> list[str]:
     if not names:
         return [f"{path}.real_servers: needs at least one machine with the role real-server"]
     return [f"{path}.real_servers: there is no machine {name!r} with the role real-server; there are "
@@ -140,68 +139,67 @@ def _real_servers(topology: Shape, path: str, names: tuple[str, ...]) -> list[st
             for name in names if name not in topology.nodes_with("real-server")]
 
 
-def _daemons(topology: Shape) -> list[str]:
+def _daemon_problems(topology: TopologyFields) -> list[str]:
     return [problem for kind in DAEMON_KINDS.values() for problem in kind.problems(topology)]
 
 
-def _disk(topology: Shape, path: str, part: Filesystem) -> list[str]:
-    words = [kind.disk_field for kind in storage_kinds()]
-    if len(part.disks) != 1:
-        return [f"{path}: say one of {', '.join(words[:-1])} and {words[-1]}"]
-    (word, name), = part.disks.items()
-    kind = next(kind for kind in storage_kinds() if kind.disk_field == word)
-    found = topology.disk_of(part)
-    if found is None:
-        return [f"{path}.{word}: there is no {kind.disk_noun} {name!r} in {kind.disks_path}"]
-    return [f"{path}.{word}: the {kind.disk_noun} {name!r} has no file system"] if found[1].filesystem is None else []
+def _disk_problems(topology: TopologyFields, path: str, filesystem: Filesystem) -> list[str]:
+    disk_fields = [kind.disk_field for kind in storage_kinds()]
+    if len(filesystem.disks) != 1:
+        return [f"{path}: set exactly one of {', '.join(disk_fields[:-1])} and {disk_fields[-1]}"]
+    (field, name), = filesystem.disks.items()
+    kind = next(kind for kind in storage_kinds() if kind.disk_field == field)
+    kind_and_disk = topology.disk_of(filesystem)
+    if kind_and_disk is None:
+        return [f"{path}.{field}: there is no {kind.disk_noun} {name!r} in {kind.disks_path}"]
+    return [f"{path}.{field}: the {kind.disk_noun} {name!r} has no file system"] if kind_and_disk[1].filesystem is None else []
 
 
-def _services(topology: Shape) -> list[str]:
-    found = []
-    services = topology.networks_with("service")
+def _service_problems(topology: TopologyFields) -> list[str]:
+    problems = []
+    service_networks = topology.networks_with("service")
     seen_vips: dict[object, str] = {}
     seen_mounts: dict[str, str] = {}
     seen_disks: dict[tuple[str, str], str] = {}
     for name, service in topology.services.items():
-        for index, part in enumerate(service.group):
+        for index, resource in enumerate(service.group):
             path = f"services.{name}.group.{index}"
-            if part.kind == "vip" and services:
-                subnet = topology.networks[services[0]].subnet
-                if part.address not in subnet:
-                    found.append(f"{path}.address: {part.address} is not in the service network {subnet}")
-                elif part.address in (own := _own_addresses(topology, services[0])):
-                    found.append(f"{path}.address: {part.address} is {own[part.address]}'s own; those of .{VIP_FIRST} "
-                                 "and above are free")
-                elif part.address == subnet.broadcast_address:
-                    found.append(f"{path}.address: {part.address} is the broadcast address of the service network")
-                if part.address in seen_vips:
-                    found.append(f"{path}.address: {part.address} is {seen_vips[part.address]}'s already")
-                seen_vips[part.address] = name
-            if part.kind == "filesystem":
-                # mounts are told apart by where they are
-                if part.mountpoint in seen_mounts:
-                    found.append(f"{path}.mountpoint: {part.mountpoint} is {seen_mounts[part.mountpoint]}'s already")
-                seen_mounts[part.mountpoint] = name
-                for disk in part.disks.items():
+            if resource.kind == "vip" and service_networks:
+                subnet = topology.networks[service_networks[0]].subnet
+                if resource.address not in subnet:
+                    problems.append(f"{path}.address: {resource.address} is not in the service network {subnet}")
+                elif resource.address in (fixed := _fixed_addresses(topology, service_networks[0])):
+                    problems.append(f"{path}.address: {resource.address} is the fixed address of {fixed[resource.address]}; addresses from .{VIP_FIRST} up are free")
+                elif resource.address == subnet.broadcast_address:
+                    problems.append(f"{path}.address: {resource.address} is the broadcast address of the service network")
+                if resource.address in seen_vips:
+                    problems.append(f"{path}.address: {resource.address} is already used by {seen_vips[resource.address]}")
+                seen_vips[resource.address] = name
+            if resource.kind == "filesystem":
+                # observers identify a mount by its mountpoint
+                if resource.mountpoint in seen_mounts:
+                    problems.append(f"{path}.mountpoint: {resource.mountpoint} is already used by {seen_mounts[resource.mountpoint]}")
+                seen_mounts[resource.mountpoint] = name
+                for disk in resource.disks.items():
                     if seen_disks.setdefault(disk, name) != name:
-                        found.append(f"{path}.{disk[0]}: {disk[1]!r} is {seen_disks[disk]}'s already")
-                found += _disk(topology, path, part)
-            if part.kind == "virtual-server" and not topology.stack.moves_addresses_only:
-                found.append(f"{path}: a virtual-server is for the stack {stacks_with('moves_addresses_only')}")
-            if part.kind == "virtual-server" or (part.kind == "daemon" and part.about.is_proxy):
-                found += _real_servers(topology, path, part.real_servers)
-            elif part.kind == "daemon" and part.real_servers:
-                found.append(f"{path}.real_servers: {part.name} answers itself")
-            elif part.kind == "daemon" and part.about.stored_data and service.filesystem is None:
-                found.append(f"{path}: {part.name} keeps {part.about.stored_data} on the group's file system, and there is "
+                        problems.append(f"{path}.{disk[0]}: {disk[1]!r} is already used by {seen_disks[disk]}")
+                problems += _disk_problems(topology, path, resource)
+            if resource.kind == "virtual-server" and not topology.stack.moves_addresses_only:
+                problems.append(f"{path}: a virtual-server is for the stack {stacks_with('moves_addresses_only')}")
+            if resource.kind == "virtual-server" or (resource.kind == "daemon" and resource.daemon_kind.is_proxy):
+                problems += _real_server_problems(topology, path, resource.real_servers)
+            elif resource.kind == "daemon" and resource.real_servers:
+                problems.append(f"{path}.real_servers: {resource.name} is not a proxy and has no real servers")
+            elif resource.kind == "daemon" and resource.daemon_kind.stored_data and service.filesystem is None:
+                problems.append(f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there is "
                              "none")
-            elif part.kind == "daemon" and part.document_root is None and service.filesystem is None:
-                found.append(f"{path}.document_root: needed, as the group has no file system")
+            elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
+                problems.append(f"{path}.document_root: required, because the group has no file system")
         if service.daemon and service.virtual_server:
-            found.append(f"services.{name}.group: either a daemon or a virtual-server")
+            problems.append(f"services.{name}.group: use either a daemon or a virtual-server, not both")
         for node in service.domain.nodes:
             if node not in topology.service_nodes:
-                found.append(f"services.{name}.domain.nodes: there is no cluster node {node!r}")
+                problems.append(f"services.{name}.domain.nodes: there is no cluster node {node!r}")
         if service.domain.restricted and not service.domain.nodes:
-            found.append(f"services.{name}.domain.restricted: needs nodes")
-    return found
+            problems.append(f"services.{name}.domain.restricted: needs nodes")
+    return problems

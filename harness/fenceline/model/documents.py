@@ -1,4 +1,4 @@
-"""YAML files that people write: read, checked, and every error said at once, with the path to its field."""
+"""Read YAML and JSON input safely, and report all validation errors at once with the paths to their fields."""
 
 from __future__ import annotations
 
@@ -19,18 +19,21 @@ _BOOLEAN = "tag:yaml.org,2002:bool"
 MAX_DOCUMENT_BYTES, MAX_VALUES, MAX_DEPTH = 16 * 2**20, 200_000, 64
 
 
-def _as_written(loader: type) -> type:
-    """``loader`` for which only true and false are no words: ``action: off`` and ``pcmk_reboot_action: off`` mean what
-    they say. Where a field is true or false, pydantic takes yes, no, on and off for that."""
-    resolvers = {first: [one for one in known if one[0] != _BOOLEAN]
-                 for first, known in loader.yaml_implicit_resolvers.items()}
-    made = type(loader.__name__, (loader,), {"yaml_implicit_resolvers": resolvers})
-    made.add_implicit_resolver(_BOOLEAN, re.compile("(?:true|True|TRUE|false|False|FALSE)$"), list("tTfF"))
-    return made
+def _with_strict_booleans(loader: type) -> type:
+    """Return a subclass of ``loader`` that takes only true and false as booleans.
+
+    ``action: off`` and ``pcmk_reboot_action: off`` then stay strings. pydantic still accepts yes, no, on and off in
+    boolean fields.
+    """
+    resolvers = {first: [resolver for resolver in candidates if resolver[0] != _BOOLEAN]
+                 for first, candidates in loader.yaml_implicit_resolvers.items()}
+    subclass = type(loader.__name__, (loader,), {"yaml_implicit_resolvers": resolvers})
+    subclass.add_implicit_resolver(_BOOLEAN, re.compile("(?:true|True|TRUE|false|False|FALSE)$"), list("tTfF"))
+    return subclass
 
 
-#: libyaml's, where PyYAML has it, is eight times as fast; the other one has more to say of what is wrong.
-_LOADER, _EXPLAINS = _as_written(getattr(yaml, "CSafeLoader", yaml.SafeLoader)), _as_written(yaml.SafeLoader)
+#: libyaml's loader, if PyYAML has it, is eight times as fast. The Python loader gives better error messages.
+_LOADER, _VERBOSE_LOADER = _with_strict_booleans(getattr(yaml, "CSafeLoader", yaml.SafeLoader)), _with_strict_booleans(yaml.SafeLoader)
 
 
 @dataclass
@@ -93,7 +96,7 @@ def parse_yaml(text: str) -> Any:
     except _LimitError:
         raise
     except yaml.YAMLError:
-        return _load(text, _EXPLAINS)
+        return _load(text, _VERBOSE_LOADER)
 
 
 def parse_json(text: str | bytes) -> Any:
@@ -132,31 +135,33 @@ def regular_file(path: Path, max_bytes: int = MAX_DOCUMENT_BYTES) -> Path:
     return path
 
 
-def read_mapping(path: Path, error: type[Exception], holds: str) -> dict[str, Any]:
-    """The mapping in the YAML file ``path``; ``holds`` says what it should have, for the message.
+def read_mapping(path: Path, error: type[Exception], expected_keys: str) -> dict[str, Any]:
+    """Return the mapping in the YAML file ``path``. ``expected_keys`` describes its content in the error message.
 
     Raises:
-        error: the file can't be read, is not YAML, or holds no mapping; names file, line and column.
+        error: If the file cannot be read, is not YAML, or holds no mapping. The message has file, line and column.
     """
     try:
         raw = parse_yaml(regular_file(path).read_text())
     except yaml.YAMLError as problem:
         mark = getattr(problem, "problem_mark", None)
-        place = f":{mark.line + 1}:{mark.column + 1}" if mark else ""
-        raise error(f"{path}{place}: not YAML: {getattr(problem, 'problem', problem)}") from problem
+        location = f":{mark.line + 1}:{mark.column + 1}" if mark else ""
+        raise error(f"{path}{location}: not YAML: {getattr(problem, 'problem', problem)}") from problem
     except UnicodeDecodeError as problem:
         raise error(f"{path}: not a text: {problem.reason}") from problem
     except OSError as problem:
         raise error(f"{path}: {problem.strerror}") from problem
     if not isinstance(raw, dict):
-        raise error(f"{path}: expected a mapping with {holds}")
+        raise error(f"{path}: expected a mapping with {expected_keys}")
     return raw
 
 
 def errors_text(origin: str, error: ValidationError,
                 reword: Callable[[Mapping[str, Any]], str | None] = lambda item: None) -> str:
-    """All that ``error`` says is wrong in ``origin``, a line each, with the path to the field; ``reword`` has better
-    words for one of its items than pydantic, or None."""
+    """Format a validation ``error`` of the input ``origin``, with one line and one field path per problem.
+
+    ``reword`` returns a better message than pydantic's for an item of the error, or None.
+    """
     lines = []
     for item in error.errors():
         path = ".".join(str(part) for part in item["loc"])

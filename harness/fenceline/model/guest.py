@@ -1,4 +1,4 @@
-"""What a machine's guest is made of: a release of Debian with all that every guest has, and what is laid over that."""
+"""The guest system of a machine: a Debian release with the common base, plus the topology's additions."""
 
 from __future__ import annotations
 
@@ -14,43 +14,43 @@ from fenceline.model.strict import AbsoluteGuestPath, SingleLine, Strict
 Package = Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")]
 
 
-def _several(value: object) -> object:
+def _as_sequence(value: object) -> object:
     return (value,) if isinstance(value, str) else value
 
 
 class Guest(Strict):
-    """A machine's guest; two that are equal share one image."""
+    """The guest system of a machine. Equal guests share one image."""
 
-    release: Release = Field("bookworm", description="Debian's; whatever the host's is")
-    packages: tuple[Package, ...] = Field((), description="what the image has beside its own")
+    release: Release = Field("bookworm", description="the Debian release, independent of the host's")
+    packages: tuple[Package, ...] = Field((), description="additional Debian packages")
     debs: Annotated[tuple[SingleLine, ...],
-                    BeforeValidator(_several, json_schema_input_type=str | tuple[str, ...])] = Field(
-        (), description="packages that you have as files, laid over the release's: a file, a folder of them, or "
-                        "several; from where the topology's file is")
+                    BeforeValidator(_as_sequence, json_schema_input_type=str | tuple[str, ...])] = Field(
+        (), description=".deb files that override the release's packages: a file, a folder, or a list of them, relative to the topology file")
     sources: tuple[AptSourceLine, ...] = Field(
-        (), description="further archives, as lines of apt's sources.list: deb [trusted=yes] URI SUITE COMPONENT")
+        (), description="additional repositories, as lines of apt's sources.list: deb [trusted=yes] URI SUITE COMPONENT")
     files: dict[AbsoluteGuestPath, str] = Field(
         default_factory=dict, description="files in the image, by their path")
-    run: tuple[str, ...] = Field((), description="shell lines, run in the image when all else is in it; they begin and "
-                                                 "end with the build: no daemon survives it")
-    image: SingleLine | None = Field(None, description="a disk of your own, qcow2 or raw, that boots by itself, in the "
-                                                       "place of all that: see docs/own-image.md")
+    run: tuple[str, ...] = Field((), description="shell commands that run last in the image build; no daemon that they start survives the build")
+    image: SingleLine | None = Field(None, description="your own bootable disk image, qcow2 or raw, instead of all the other fields: see docs/how-to/own-image.md")
 
     @model_validator(mode="after")
-    def _an_image_is_all(self) -> Self:
-        beside = sorted(self.model_fields_set - {"image", "debs"})
-        if self.image and beside:
-            raise ValueError(f"{', '.join(beside)}: nothing is laid over a disk of your own: install it in there")
+    def _check_image_stands_alone(self) -> Self:
+        other_fields = sorted(self.model_fields_set - {"image", "debs"})
+        if self.image and other_fields:
+            raise ValueError(f"{', '.join(other_fields)}: cannot be combined with your own disk image: make these changes in the image")
         return self
 
     @model_serializer(mode="wrap")
-    def _as_before(self, told: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Without ``image`` where there is none: saved schedules go by what their topology said before it was there."""
-        return {name: value for name, value in told(self).items() if name != "image" or value is not None}
+    def _omit_unset_image(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        """Omit an unset ``image``, so that the topology keys in schedules that predate the field stay valid."""
+        return {name: value for name, value in serialize(self).items() if name != "image" or value is not None}
 
-    def over(self, base: Guest) -> Guest:
-        """This one laid over ``base``: its release, where it says one, and what both have beside. On a disk of its own
-        nothing is laid but ``debs``, which is refused later: they are asked for by hand."""
+    def merged_over(self, base: Guest) -> Guest:
+        """Return this guest merged over ``base``: its release wins if it is set, and the other fields are combined.
+
+        If the result has its own disk image, only ``debs`` is kept. The user asked for those explicitly, so they are
+        refused later instead of being dropped here.
+        """
         if self.image or (base.image and not self.model_fields_set - {"debs"}):
             return Guest(image=self.image or base.image, debs=self.debs)
         return Guest(release=self.release if "release" in self.model_fields_set else base.release,
@@ -59,18 +59,18 @@ class Guest(Strict):
                         for name in ("packages", "debs", "sources", "run")})
 
     def with_packages(self, names: Collection[str]) -> Guest:
-        """The same with the packages ``names``, too."""
-        return Guest(packages=tuple(sorted(names))).over(self) if names else self
+        """Return this guest with the packages ``names`` added."""
+        return Guest(packages=tuple(sorted(names))).merged_over(self) if names else self
 
 
-def from_folder(raw: Any, resolve: Any) -> Any:
-    """``raw``, a guest as a file says it, with its ``image`` and every path of ``debs`` as ``resolve`` makes it."""
+def resolve_guest_paths(raw: Any, resolve: Any) -> Any:
+    """Return the unvalidated guest ``raw`` with ``resolve`` applied to its ``image`` and to each path in ``debs``."""
     if not isinstance(raw, dict):
         return raw
     if isinstance(raw.get("image"), str):
         raw = {**raw, "image": resolve(raw["image"])}
     if "debs" not in raw:
         return raw
-    found = _several(raw["debs"])
-    return {**raw, "debs": [resolve(one) if isinstance(one, str) else one for one in found]} \
-        if isinstance(found, (list, tuple)) else raw
+    debs = _as_sequence(raw["debs"])
+    return {**raw, "debs": [resolve(path) if isinstance(path, str) else path for path in debs]} \
+        if isinstance(debs, (list, tuple)) else raw

@@ -14,18 +14,18 @@ from pathlib import Path
 from fenceline.core.project import TOPOLOGIES, enclosing_project
 from fenceline.core.trust import ALLOW_PATH
 from fenceline.model.apt_source import source_paths
-from fenceline.model.declared import AgentPart
+from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.guest import Guest
-from fenceline.model.shape import Shape
+from fenceline.model.topology_fields import TopologyFields
 
 
-def _guests(topology: Shape) -> Iterator[tuple[str, Guest]]:
+def _guests(topology: TopologyFields) -> Iterator[tuple[str, Guest]]:
     guests = {"guest": topology.guest, "upgrade": topology.upgrade,
               **{f"nodes.{name}.guest": node.guest for name, node in topology.nodes.items()}}
     return ((field, guest) for field, guest in guests.items() if guest is not None)
 
 
-def executable_fields(topology: Shape) -> dict[str, tuple[str, object]]:
+def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]:
     """Return the fields whose content is executed on the host.
 
     Returns:
@@ -36,12 +36,12 @@ def executable_fields(topology: Shape) -> dict[str, tuple[str, object]]:
         for kind in ("run", "debs", "sources") if (value := getattr(guest, kind))}
     for name, service in topology.services.items():
         for index, resource in enumerate(service.group):
-            if isinstance(resource, AgentPart) and "command" in resource.ask:
+            if isinstance(resource, AgentResource) and "command" in resource.ask:
                 fields[f"services.{name}.group.{index}.ask.command"] = ("command", resource.ask["command"])
     return fields
 
 
-def image_paths(topology: Shape) -> Iterator[tuple[str, str]]:
+def image_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that a guest image is made from."""
     for field, guest in _guests(topology):
         yield from ((f"{field}.debs", path) for path in guest.debs)
@@ -50,14 +50,14 @@ def image_paths(topology: Shape) -> Iterator[tuple[str, str]]:
             yield f"{field}.image", guest.image
 
 
-def host_paths(topology: Shape) -> Iterator[tuple[str, str]]:
+def host_paths(topology: TopologyFields) -> Iterator[tuple[str, str]]:
     """Yield (field, path) for each host file or folder that ``topology`` names."""
     yield from image_paths(topology)
     if config := getattr(topology.stack, "config", None):
         yield "stack.config", config
 
 
-def named_folders(folder: Path | None, own: Sequence[Path] = ()) -> list[Path]:
+def named_folders(folder: Path | None, project_folders: Sequence[Path] = ()) -> list[Path]:
     """Return the folders that input may read from without ``--allow-path``, with symbolic links resolved.
 
     These are the input file's folder, the project around it, and the user's project. The root, the home folder and
@@ -65,9 +65,9 @@ def named_folders(folder: Path | None, own: Sequence[Path] = ()) -> list[Path]:
 
     Args:
         folder: The input file's folder, or None for a shipped file.
-        own: The topology folders of the user's project.
+        project_folders: The topology folders of the user's project.
     """
-    folders = [enclosing_project(start) for start in (Path.cwd(), *own)]
+    folders = [enclosing_project(start) for start in (Path.cwd(), *project_folders)]
     if folder is not None:
         folder = _real(folder)
         folders += [folder, folder.parent if folder.name == TOPOLOGIES else enclosing_project(folder)]

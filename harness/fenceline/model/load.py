@@ -1,4 +1,4 @@
-"""Topology files: found by name or path, read, checked, and every error said at once."""
+"""Find topology files by name or path, read them, and report all their errors at once."""
 
 from __future__ import annotations
 
@@ -15,87 +15,88 @@ from pydantic import ValidationError
 from fenceline.core.errors import FencelineError
 from fenceline.core.places import shipped
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
-from fenceline.model.declared import declare_folder
+from fenceline.model.declared_daemons import declare_folder
 from fenceline.model.documents import errors_text, read_mapping
-from fenceline.model.fields import fields_beside
-from fenceline.model.guest import from_folder
+from fenceline.model.schema_fields import sibling_fields
+from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import executable_fields, host_paths, is_inside, named_folders, path_problem
-from fenceline.model.pacemakerwords import said_where
+from fenceline.model.pacemaker_options import field_for_option
 from fenceline.model.run_folder import run_file
-from fenceline.model.shape import Shape
+from fenceline.model.topology_fields import TopologyFields
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import STORAGE
 from fenceline.model.topology import Topology
 
-#: The topologies that are shipped.
+#: The folder of the shipped topologies.
 TOPOLOGY_DIR = shipped("topologies")
 
 
 class TopologyError(Exception):
-    """A topology that can't be used; the text has the file and, a line each, the path to every bad field."""
+    """An unusable topology. The message names the file, and has one line with the field path per problem."""
 
 
-def find_topology(name: str, own: Sequence[Path] = ()) -> Path:
-    """The file of the topology ``name``: a path, or the name of a file without ``.yaml`` in one of the project's
-    ``own`` folders or among those that are shipped; the first that there is.
+def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
+    """Return the file of the topology ``name``, which is a path or a file name without ``.yaml``.
+
+    A name is looked up in ``project_folders`` first, then among the shipped topologies.
 
     Raises:
-        TopologyError: no such file; names those that there are, and where.
+        TopologyError: If there is no such file. The message lists the available topologies by folder.
     """
-    folders = list(dict.fromkeys((*own, TOPOLOGY_DIR)))
+    folders = list(dict.fromkeys((*project_folders, TOPOLOGY_DIR)))
     for path in (Path(name), *(folder / f"{name}.yaml" for folder in folders)):
         if path.suffix in (".yaml", ".yml") and os.path.isfile(path):
             return path
     if os.path.isfile(name):
-        raise TopologyError(f"{name}: a topology's file ends in .yaml or .yml")
+        raise TopologyError(f"{name}: the name of a topology file must end in .yaml or .yml")
     known = [f"in {'the shipped ' if folder == TOPOLOGY_DIR else ''}{folder} "
              f"(there: {', '.join(path.stem for path in _files(folder)) or 'none'})" for folder in folders]
     raise TopologyError(f"no topology {name!r}: neither a file nor {', nor '.join(known)}")
 
 
-def lasting_name(name: str, own: Sequence[Path] = ()) -> str:
-    """What finds the topology that ``name`` means from everywhere and tomorrow: its short name, or its full path.
-
-    Raises:
-        TopologyError: see ``find_topology``.
-    """
-    path = find_topology(name, own).absolute()
-    named = next((known for known in known_topologies(own) if known.stem == path.stem), None)
-    return path.stem if named is not None and named.samefile(path) else str(path)
-
-
-def name_for_schedules(name: str, own: Sequence[Path] = ()) -> str:
-    """Return the ``lasting_name`` of a topology that the user named, and let this command's schedules use it.
+def stable_name(name: str, project_folders: Sequence[Path] = ()) -> str:
+    """Return a reference to the topology ``name`` that works from any directory: its short name or absolute path.
 
     Raises:
         TopologyError: See ``find_topology``.
     """
-    if not is_own_topology(path := find_topology(name, own), own):
+    path = find_topology(name, project_folders).absolute()
+    named = next((known for known in known_topologies(project_folders) if known.stem == path.stem), None)
+    return path.stem if named is not None and named.samefile(path) else str(path)
+
+
+def name_for_schedules(name: str, project_folders: Sequence[Path] = ()) -> str:
+    """Return the ``stable_name`` of a topology that the user named, and let this command's schedules use it.
+
+    Raises:
+        TopologyError: See ``find_topology``.
+    """
+    if not is_own_topology(path := find_topology(name, project_folders), project_folders):
         NAMED_TOPOLOGIES.grant([str(path)])
-    return lasting_name(name, own)
+    return stable_name(name, project_folders)
 
 
 def _files(folder: Path) -> list[Path]:
     return sorted((path for path in folder.glob("*.yaml") if path.is_file()), key=lambda path: path.stem)
 
 
-def known_topologies(own: Sequence[Path] = ()) -> list[Path]:
-    """Every topology that has a name: the project's own, and those shipped ones that no own one hides."""
-    found: dict[str, Path] = {}
-    for folder in (*own, TOPOLOGY_DIR):
+def known_topologies(project_folders: Sequence[Path] = ()) -> list[Path]:
+    """Return the files of all named topologies. A project's topology hides a shipped one of the same name."""
+    by_name: dict[str, Path] = {}
+    for folder in (*project_folders, TOPOLOGY_DIR):
         for path in _files(folder):
-            found.setdefault(path.stem, path)
-    return list(found.values())
+            by_name.setdefault(path.stem, path)
+    return list(by_name.values())
 
 
-def load_topology(name: str, own: Sequence[Path] = ()) -> Topology:
+def load_topology(name: str, project_folders: Sequence[Path] = ()) -> Topology:
     """Return the topology in the file that ``find_topology`` finds.
 
     Raises:
         TopologyError: If there is no such file, it is not a topology, or it names a host path outside
             ``host_access.named_folders``.
     """
-    return load_changed(name, own, None, "")
+    return load_with_overrides(name, project_folders, None, "")
 
 
 def load_run_topology(folder: Path) -> Topology:
@@ -114,7 +115,7 @@ def load_run_topology(folder: Path) -> Topology:
 
 
 def _read(path: Path) -> dict[str, Any]:
-    return _from_its_folder(read_mapping(path, TopologyError, "name, nodes, networks, ..."), path.absolute().parent)
+    return _resolve_paths(read_mapping(path, TopologyError, "name, nodes, networks, ..."), path.absolute().parent)
 
 
 def _declare_daemons(path: Path, folders: Sequence[Path]) -> None:
@@ -139,16 +140,16 @@ def check_paths(paths: Iterable[tuple[str, str]], folders: Sequence[Path], origi
     _refuse(origin, [f"{field}: {problem}" for field, path in paths if (problem := path_problem(path, folders))])
 
 
-def check_executable(topology: Topology, source: Path, own: Sequence[Path], origin: str) -> None:
+def check_executable(topology: Topology, source: Path, project_folders: Sequence[Path], origin: str) -> None:
     """Check that a schedule or a saved run brings in no code to run on the host.
 
-    A field is accepted if the user's own topology has the same value. That is ``source`` if it is shipped, is in one
-    of the ``own`` folders or was named to this command. Otherwise it is the own or shipped topology of the same name.
+    A field is accepted if the user's own topology has the same value. That is ``source`` if it is shipped, is in one of
+    the ``project_folders`` or was named to this command. Otherwise it is the own or shipped topology of the same name.
 
     Args:
         topology: The topology as the schedule or the run has it.
         source: The file that it was read from.
-        own: The topology folders of the user's project.
+        project_folders: The topology folders of the user's project.
         origin: Names the input in errors.
 
     Raises:
@@ -157,26 +158,27 @@ def check_executable(topology: Topology, source: Path, own: Sequence[Path], orig
     fields = executable_fields(topology)
     if not fields or ALLOW_EXECUTABLE.is_given:
         return
-    files = [source] if is_own_topology(source, own) else [
-        path for path in known_topologies(own) if path.stem == topology.name]
-    trusted = [value for path in files for value in _executable_values(path, own)]
+    files = [source] if is_own_topology(source, project_folders) else [
+        path for path in known_topologies(project_folders) if path.stem == topology.name]
+    trusted = [value for path in files for value in _executable_values(path, project_folders)]
     _refuse(origin, [f"{field}: this runs code on the host and is not from a topology of yours: read it, and if you "
                      f"trust it, give {ALLOW_EXECUTABLE.usage}" for field, value in fields.items()
                      if value not in trusted])
 
 
-def is_own_topology(path: Path, own: Sequence[Path]) -> bool:
-    """Return whether the file is shipped, is directly in one of the ``own`` folders, or was named to this command."""
+def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
+    """Return whether the file is shipped, is directly in one of the ``project_folders``, or was named to this command.
+    """
     folder = path.absolute().parent.resolve()
-    return (folder in [known.resolve() for known in (*own, TOPOLOGY_DIR)]
+    return (folder in [known.resolve() for known in (*project_folders, TOPOLOGY_DIR)]
             or path.absolute() in NAMED_TOPOLOGIES.paths)
 
 
-def _executable_values(path: Path, own: Sequence[Path]) -> Iterable[tuple[str, object]]:
-    _declare_daemons(path, named_folders(path.parent, own))
+def _executable_values(path: Path, project_folders: Sequence[Path]) -> Iterable[tuple[str, object]]:
+    _declare_daemons(path, named_folders(path.parent, project_folders))
     try:
         # not a Topology: the file may be consistent only with the changes
-        return executable_fields(Shape.model_validate(_read(path))).values()
+        return executable_fields(TopologyFields.model_validate(_read(path))).values()
     except ValidationError:
         return ()
 
@@ -186,8 +188,8 @@ def _refuse(origin: str, problems: Sequence[str]) -> None:
         raise TopologyError("\n  ".join([f"{origin}: {len(problems)} error(s)", *problems]))
 
 
-def _from_its_folder(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
-    """``raw`` with every path in it said from anywhere: those of a file are said from where it is."""
+def _resolve_paths(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
+    """Return ``raw`` with all host paths made absolute. Relative paths start at ``folder``."""
     def resolve(name: str) -> str:
         # validation reports a name with control characters
         return os.path.realpath(folder / os.path.expanduser(name)) if name.isprintable() else name
@@ -195,79 +197,86 @@ def _from_its_folder(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
     stack, nodes = raw.get("stack"), raw.get("nodes")
     if isinstance(stack, dict) and isinstance(stack.get("config"), str):
         raw = {**raw, "stack": {**stack, "config": resolve(stack["config"])}}
-    raw = {**raw, **{word: from_folder(raw[word], resolve) for word in ("guest", "upgrade") if word in raw}}
+    raw = {**raw, **{key: resolve_guest_paths(raw[key], resolve) for key in ("guest", "upgrade") if key in raw}}
     if isinstance(nodes, dict):
-        raw = {**raw, "nodes": {name: {**node, "guest": from_folder(node["guest"], resolve)}
+        raw = {**raw, "nodes": {name: {**node, "guest": resolve_guest_paths(node["guest"], resolve)}
                                 if isinstance(node, dict) and "guest" in node else node
                                 for name, node in nodes.items()}}
     return raw
 
 
 def parse_topology(raw: dict[str, Any], origin: str) -> Topology:
-    """The topology that ``raw`` describes; ``origin`` names it in errors.
+    """Validate ``raw`` and return the topology. ``origin`` names the input in errors.
 
     Raises:
-        TopologyError: all errors at once, each with the path to its field.
+        TopologyError: With all errors, each with the path to its field.
     """
     try:
         return Topology.model_validate(raw)
     except ValidationError as error:
-        raise TopologyError(errors_text(origin, error, _not_there)) from error
+        raise TopologyError(errors_text(origin, error, _friendly_message)) from error
 
 
-def _not_there(item: Mapping[str, Any]) -> str | None:
-    """Words for an error of pydantic's that comes of a plug-in that is not installed, or of a field that there is not.
-    """
+def _friendly_message(item: Mapping[str, Any]) -> str | None:
+    """Return a clearer message than pydantic's for a missing plug-in, an unknown field or a common slip, or None."""
     match item:
         case {"type": "extra_forbidden", "loc": ("storage", kind)}:
             return STORAGE.not_installed_message(str(kind))
         case {"type": "union_tag_invalid", "loc": ("stack",), "ctx": {"tag": kind}}:
             return STACKS.not_installed_message(str(kind))
         case {"type": "extra_forbidden", "loc": path}:
-            where = said_where(path)
-            there = ", ".join(fields_beside(topology_schema(), path))
-            return f"there is no such field{f'; say {where}' if where else f'; there are {there}' if there else ''}"
+            field = field_for_option(path)
+            valid_fields = ", ".join(sibling_fields(topology_schema(), path))
+            hint = f"; use {field}" if field else f"; there are {valid_fields}" if valid_fields else ""
+            return f"there is no such field{hint}"
         case {"type": "dict_type", "loc": ("fencing", "delay")}:
-            return "is said by node: {NODE: 5s}; delay_max is for all of them"
+            return "must be set per node: {NODE: 5s}; delay_max applies to all nodes"
         case {"type": "string_pattern_mismatch", "loc": (*_, "ping" | "hosts", int()), "input": str(given)} \
                 if given.replace(".", "").isdigit():
-            return f"{given} is an address: say the machine's name, or client for Fenceline's own among the clients"
+            return f"{given} is an address: use the machine's name, or client for Fenceline's own client address"
     return None
 
 
 def merged(base: dict, patch: dict) -> dict:
-    """``base`` with ``patch`` laid over it, mapping by mapping; an empty mapping takes away what was in its place."""
-    out = dict(base)
+    """Return ``base`` with ``patch`` merged over it recursively. An empty mapping clears the value that it replaces."""
+    result = dict(base)
     for key, value in patch.items():
-        both = value and isinstance(value, dict) and isinstance(out.get(key), dict)
-        out[key] = merged(out[key], value) if both else value
-    return out
+        are_mappings = value and isinstance(value, dict) and isinstance(result.get(key), dict)
+        result[key] = merged(result[key], value) if are_mappings else value
+    return result
 
 
-def load_changed(name: str, own: Sequence[Path], changes: dict[str, Any] | None, by: str,
+def load_with_overrides(name: str, project_folders: Sequence[Path], changes: dict[str, Any] | None, changed_by: str,
                  release: str | None = None) -> Topology:
-    """The topology ``name`` with ``changes`` laid over it; ``by`` says whose they are, for errors: "the scenario".
-    The file need not be a topology without them: they may mend a value, or say that a wrong one is planted. Its guests
-    are of Debian's ``release`` where it says nothing of theirs, nor of an upgrade.
+    """Return the topology ``name`` with ``changes`` merged over it.
+
+    The file alone need not be valid: the changes may fix a value, or list a wrong one under ``mistakes``.
+
+    Args:
+        name: See ``find_topology``.
+        project_folders: The topology folders of the user's project.
+        changes: The overrides, or None.
+        changed_by: The source of the overrides for error messages, such as "the scenario".
+        release: The guests' Debian release, if the topology sets no release, image or upgrade.
 
     Raises:
-        TopologyError: see ``load_topology``; or it is none with these changes.
+        TopologyError: See ``load_topology``; also if the merged topology is invalid.
     """
-    path = find_topology(name, own)
-    folders = named_folders(None if path.parent == TOPOLOGY_DIR else path.parent, own)
+    path = find_topology(name, project_folders)
+    folders = named_folders(None if path.parent == TOPOLOGY_DIR else path.parent, project_folders)
     _declare_daemons(path, folders)
-    raw = merged(_read(path), _from_its_folder(changes or {}, Path.cwd()))
+    raw = merged(_read(path), _resolve_paths(changes or {}, Path.cwd()))
     guest = raw.get("guest") or {}
     if release and isinstance(guest, dict) and not {"release", "image"} & set(guest) and not raw.get("upgrade"):
         raw["guest"] = {**guest, "release": release}
-    origin = f"topology {name!r} as {by} changes it" if changes else str(path)
+    origin = f"topology {name!r} as {changed_by} changes it" if changes else str(path)
     topology = parse_topology(raw, origin)
     check_paths(host_paths(topology), folders, origin)
     return topology
 
 
 def dump_topology(topology: Topology) -> str:
-    """``topology`` as YAML that ``load_topology`` reads back to an equal one."""
+    """Return ``topology`` as YAML from which ``load_topology`` reads an equal topology."""
     return yaml.safe_dump(json.loads(topology.model_dump_json()), sort_keys=False)
 
 

@@ -95,7 +95,7 @@ def links_unreliable(topology: Topology, links: Iterable[Link], percent: float =
     """
     members, remotes = set(topology.cluster_nodes), set(topology.nodes_with("remote"))
     heartbeat_links = frozenset(link for link in links if link[0] in heartbeat_networks(topology))
-    splits_per_minute = Totem.of(topology).times_apart(percent / 100, 60) if heartbeat_links and topology.stack.on_corosync else 0.0
+    splits_per_minute = Totem.of(topology).expected_splits(percent / 100, 60) if heartbeat_links and topology.stack.on_corosync else 0.0
     return Impact(unsteady=frozenset(link for link in heartbeat_links if set(link[1:]) <= members), apart_a_minute=round(splits_per_minute, 3),
                 victims=frozenset(node for network, *pair in heartbeat_links if network == heartbeat_networks(topology)[0]
                                   and remotes & set(pair) and set(pair) - remotes <= members

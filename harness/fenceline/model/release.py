@@ -1,5 +1,7 @@
-"""Debian's releases that a guest may have. (In a module of its own: pytest's options ask for it before anything else of
-ours is needed.)"""
+"""The Debian releases that a guest may use.
+
+This is a separate module so that pytest's options can import it without loading the rest of the model.
+"""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ class BadEventError(FencelineError, ValueError):
     status = 2
 
 
-class _Given(BaseModel):
+class _TopologyReference(BaseModel):
     topology: str
     changes: dict[str, Any] | None = None
 
@@ -47,7 +47,7 @@ class _Facts(BaseModel):
     repetition: int = Field(1, ge=1)
     point_ns: int = 0
     versions: dict[str, str | None] | None = None
-    given: _Given | None = None
+    given: _TopologyReference | None = None
 
 
 def run_file(folder: Path, name: str) -> Path:

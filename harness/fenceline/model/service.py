@@ -1,4 +1,4 @@
-"""What a topology's YAML file may say of a service: the parts of its group, where it may run, and who asks it."""
+"""A service in a topology: its group of resources, its failover domain and its clients."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 from pydantic import AfterValidator, Field, model_validator
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
-from fenceline.model.declared import AgentPart, Every, Extra, Words
+from fenceline.model.declared_daemons import AgentResource, ProbeInterval, Extra, Options
 from fenceline.model.storage import with_disk_fields, storage_kinds
 from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
 from fenceline.model.units import Duration
@@ -28,8 +28,7 @@ class _Mounted(Strict):
 
 
 class Filesystem(with_disk_fields(_Mounted)):
-    """A file system on a disk of the topology's storage, by the word of one of its kinds, mounted where its service
-    runs."""
+    """A file system on a disk of the topology's storage, mounted on the node that runs the service."""
 
     mountpoint: Mountpoint = "/srv/www"
     options: str = "noatime"
@@ -40,221 +39,211 @@ class Filesystem(with_disk_fields(_Mounted)):
 
     @property
     def disks(self) -> dict[str, str]:
-        """What it says to be on: {the kind's word: the disk}; one of them, where all is well."""
+        """{field: disk name} for each disk field that is set. A valid file system has exactly one."""
         return {kind.disk_field: name for kind in storage_kinds()
                 if (name := getattr(self, kind.disk_field)) is not None}
 
 
-def _known(name: str) -> str:
+def _check_daemon_name(name: str) -> str:
     if name not in DAEMON_KINDS:
-        raise ValueError(f"{DAEMON_KINDS.unknown_message(name)}; any other one is a part of the kind resource")
+        raise ValueError(f"{DAEMON_KINDS.unknown_message(name)}; for any other application use kind: resource")
     return name
 
 
 class Daemon(Strict):
-    """A daemon that serves the clients, of a kind that Fenceline knows by itself; any other one is a ``resource``."""
+    """An application with built-in support that serves the clients. Other applications use ``kind: resource``."""
 
     kind: Literal["daemon"]
-    name: Annotated[str, AfterValidator(_known)] = Field(
+    name: Annotated[str, AfterValidator(_check_daemon_name)] = Field(
         default_factory=default_daemon,
         json_schema_extra=lambda schema: schema.update(enum=list(DAEMON_KINDS), default=default_daemon()))
     agent: Annotated[str, Field(pattern=r"^(ocf:[a-z0-9]+|systemd|lsb):[A-Za-z0-9_.@-]+$",
-                                description="absent: the daemon's usual one; ledger: ocf:fenceline:container for one "
-                                            "in document_root, ocf:heartbeat:VirtualDomain for a virtual machine whose "
-                                            "disk image is there")] = ""
-    port: int = Field(80, ge=1, le=65535, description="absent: the daemon's usual one")
-    document_root: GuestPath | None = Field(None, description="absent: the mountpoint of the group's file system")
-    sync: bool = Field(True, description="ledger, mariadb: what is acknowledged is on the disk; mariadb's "
-                                         "innodb_flush_log_at_trx_commit=0 if not")
-    real_servers: tuple[Name, ...] = Field((), description="haproxy: the machines that it hands requests to")
-    grace: Duration = Field(10.0, ge=10, description="nfs-server: how long one that has just started lets only former "
-                                                     "clients in; its lease time too")
-    monitor: Duration = Field(2.0, description="haproxy: interval of its checks of the real servers, too")
-    every: Every = None
+                                description="default: the application's usual agent; for ledger also ocf:fenceline:container (a container in document_root) or ocf:heartbeat:VirtualDomain (a virtual machine whose disk image is there)")] = ""
+    port: int = Field(80, ge=1, le=65535, description="default: the application's usual port")
+    document_root: GuestPath | None = Field(None, description="default: the mountpoint of the group's file system")
+    sync: bool = Field(True, description="ledger, mariadb: writes are on disk before they are acknowledged; false sets mariadb's innodb_flush_log_at_trx_commit=0")
+    real_servers: tuple[Name, ...] = Field((), description="haproxy: the machines that it forwards requests to")
+    grace: Duration = Field(10.0, ge=10, description="nfs-server: the grace period after a start, in which only former clients are admitted; also the lease time")
+    monitor: Duration = Field(2.0, description="the monitor interval; haproxy also checks its real servers at this interval")
+    every: ProbeInterval = None
     extra: Extra = Extra()
 
     @model_validator(mode="before")
     @classmethod
-    def _own_defaults(cls, raw: object) -> object:
+    def _apply_kind_defaults(cls, raw: object) -> object:
         if not isinstance(raw, dict) or (kind := DAEMON_KINDS.get(raw.get("name", default_daemon()))) is None:
             return raw
         return {"agent": kind.agent, "port": kind.port} | raw
 
     @property
-    def about(self) -> DaemonKind:
-        """What its kind says of it."""
+    def daemon_kind(self) -> DaemonKind:
+        """The plug-in of this application."""
         return DAEMON_KINDS[self.name]
 
     @property
     def process_name(self) -> str:
-        """How pgrep -x knows it."""
-        return self.about.process or self.name
+        """The process name for ``pgrep -x``."""
+        return self.daemon_kind.process or self.name
 
     @property
-    def ended_by(self) -> str:
-        """See ``DaemonKind``."""
-        return self.about.kill_command
+    def kill_command(self) -> str:
+        """See ``DaemonKind.kill_command``."""
+        return self.daemon_kind.kill_command
 
 
 class NfsExport(Strict):
     """The group's file system, exported by its nfs-server to the service network."""
 
     kind: Literal["export"]
-    sync: bool = Field(True, description="the server answers a write only when it is on its disk")
-    fsid: int = Field(1, ge=1, description="what file handles begin with; the same wherever the service runs")
+    sync: bool = Field(True, description="the server acknowledges a write only when it is on disk")
+    fsid: int = Field(1, ge=1, description="the file system id in file handles, which is the same on every node")
     monitor: Duration = 5.0
     extra: Extra = Extra()
 
 
 class VirtualServer(Strict):
-    """An IPVS service on the group's address: the kernel hands connections to real servers."""
+    """An IPVS service on the group's address: the kernel forwards connections to real servers."""
 
     kind: Literal["virtual-server"]
     port: int = Field(80, ge=1, le=65535)
     real_servers: tuple[Name, ...] = Field(min_length=1)
     algorithm: Literal["rr", "wrr", "lc", "wlc", "sh", "dh"] = "rr"
-    forwarding: Literal["dr", "nat", "tun"] = Field("dr", description="direct routing; nat: answers go back by way of "
-                                                                      "the director; tun: IP in IP")
+    forwarding: Literal["dr", "nat", "tun"] = Field("dr", description="dr: direct routing; nat: replies return through the director; tun: IP in IP")
     check: Literal["http", "tcp"] = "http"
     interval: Duration = Field(1.0, ge=1.0, description="time between two checks of a real server")
-    timeout: Duration = Field(1.0, ge=1.0, description="how long a check waits for its connection")
-    retries: int = Field(1, ge=0, description="checks that must fail, one a second, after the first that did")
+    timeout: Duration = Field(1.0, ge=1.0, description="the connection timeout of a check")
+    retries: int = Field(1, ge=0, description="further checks, one per second, that must fail after the first failure")
 
 
-Resource = Annotated[Vip | Filesystem | Daemon | AgentPart | NfsExport | VirtualServer, Field(discriminator="kind")]
+Resource = Annotated[Vip | Filesystem | Daemon | AgentResource | NfsExport | VirtualServer, Field(discriminator="kind")]
 
 
 class FailoverDomain(Strict):
     """Where a service may run, in RHCS's terms."""
 
-    nodes: tuple[Name, ...] = Field((), description="empty: every cluster node; else in order of preference")
+    nodes: tuple[Name, ...] = Field((), description="nodes in order of preference; empty: every cluster node")
     ordered: bool = Field(True, description="prefer the earlier node")
     restricted: bool = Field(False, description="never run outside of these nodes")
-    failback: bool = Field(False, description="go back to a preferred node when it returns")
+    failback: bool = Field(False, description="move back to a preferred node when it returns")
 
     def prefers(self, node: str, than: str) -> bool:
-        """Within the domain is better than outside of it; where it is ordered, earlier is better than later."""
+        """Return whether ``node`` is preferred to ``than``: it is inside the domain, or earlier in an ordered one."""
         nodes = self.nodes
         return node in nodes and (than not in nodes or (self.ordered and nodes.index(node) < nodes.index(than)))
 
 
 class NfsClient(Strict):
-    """A machine that mounts the service's export and keeps a ledger on it, which tells what a client sees."""
+    """A machine that mounts the service's export and runs the append workload on it, to show what a client sees."""
 
     node: Name = Field(description="a machine with the role client")
     mountpoint: Mountpoint = "/mnt/nfs"
-    port: int = Field(80, ge=1, le=65535, description="where the ledger is asked")
+    port: int = Field(80, ge=1, le=65535, description="the port on which its ledger application is probed")
     timeo: Duration = Field(1.0, ge=0.1, description="time until a request is repeated")
     retrans: int = Field(2, ge=0)
-    hard: bool = Field(True, description="I/O waits for a server that is away; else it fails after timeo x retrans")
+    hard: bool = Field(True, description="I/O waits while the server is down; otherwise it fails after timeo x retrans")
     sync: bool = Field(True, description="a record is on the server before it is acknowledged")
 
 
 class Service(Strict):
-    """An ordered group: its parts start in this order and stop in reverse."""
+    """A group of resources that start in order and stop in reverse order."""
 
     group: tuple[Resource, ...] = Field(min_length=1)
     active: Literal["one", "all"] = Field("one", description="all: on every cluster node at once (a Pacemaker clone); "
                                                              "each node answers on its own address")
     domain: FailoverDomain = FailoverDomain()
-    failover_budget: Duration = Field(45.0, description="the longest outage that a survivable fault may cause")
-    client: NfsClient | None = Field(None, description="of an nfs-server: who tells how it fares")
+    failover_budget: Duration = Field(45.0, description="the longest downtime that a survivable fault may cause")
+    client: NfsClient | None = Field(None, description="for an nfs-server: the client machine through which it is probed")
     mistakes: tuple[Literal["vip-first", "not-together", "not-sticky", "sticky", "not-announced"], ...] = Field(
-        (), description="planted into the cluster's configuration, while what is promised stays what stands here: the "
-                        "VIP starts before the rest, nothing keeps the parts on one node, nothing keeps them where "
-                        "they are, they stay where they are though their domain goes back, nobody is told who has the "
-                        "VIP")
+        (), description="defects seeded into the cluster's configuration, while the invariants stay the same. vip-first: the VIP starts before the rest; not-together: no colocation; not-sticky: no stickiness; sticky: no failback although the domain has it; not-announced: no gratuitous ARP")
     recovery: Literal["restart", "relocate", "restart-disable", "disable"] = Field(
-        "restart", description="what becomes of it when one of its parts fails, as RHCS says it: restarted in place, "
-                               "and relocated if that fails; relocated; restarted in place, and stopped if that "
-                               "fails; stopped. A lost node's services are relocated with any of them")
+        "restart", description="the RHCS recovery policy when a resource fails. restart: in place, then relocate; relocate; restart-disable: in place, then stop; disable: stop. The services of a lost node are relocated under every policy")
     after: tuple[Name, ...] = Field((), description="services that must run before this one starts; it stops first")
-    colocated_with: tuple[Name, ...] = Field((), description="services on whose node this one must be")
-    apart_from: tuple[Name, ...] = Field((), description="services on whose node this one must not be")
-    meta: Words = Field(default_factory=dict, description="Pacemaker: meta attributes of the group, as priority, "
-                                                          "migration-threshold, failure-timeout")
+    colocated_with: tuple[Name, ...] = Field((), description="services that this one must share a node with")
+    apart_from: tuple[Name, ...] = Field((), description="services that this one must not share a node with")
+    meta: Options = Field(default_factory=dict, description="Pacemaker: meta attributes of the group, such as priority, migration-threshold, failure-timeout")
 
     @property
     def vip(self) -> Vip | None:
         """The group's address, if it has one."""
-        return next((part for part in self.group if isinstance(part, Vip)), None)
+        return next((resource for resource in self.group if isinstance(resource, Vip)), None)
 
     @property
     def filesystem(self) -> Filesystem | None:
         """The group's file system, if it has one."""
-        return next((part for part in self.group if isinstance(part, Filesystem)), None)
+        return next((resource for resource in self.group if isinstance(resource, Filesystem)), None)
 
     @property
     def vips(self) -> tuple[Vip, ...]:
-        """All of the group's addresses; its clients ask at the first."""
-        return tuple(part for part in self.group if isinstance(part, Vip))
+        """All of the group's addresses. Clients probe the first."""
+        return tuple(resource for resource in self.group if isinstance(resource, Vip))
 
     @property
     def filesystems(self) -> tuple[Filesystem, ...]:
         """All of the group's file systems."""
-        return tuple(part for part in self.group if isinstance(part, Filesystem))
+        return tuple(resource for resource in self.group if isinstance(resource, Filesystem))
 
     @property
-    def daemon(self) -> Daemon | AgentPart | None:
-        """The daemon that the group's clients ask, if it has one: the first with a question, or the first."""
-        return next((part for part in self.daemons if isinstance(part, Daemon) or part.ask),
+    def daemon(self) -> Daemon | AgentResource | None:
+        """The application that clients probe: the first that has a probe, otherwise the first. None if there is none.
+        """
+        return next((resource for resource in self.daemons if isinstance(resource, Daemon) or resource.ask),
                     next(iter(self.daemons), None))
 
     @property
-    def daemons(self) -> tuple[Daemon | AgentPart, ...]:
-        """All of the group that listens on a port."""
-        return tuple(part for part in self.group if isinstance(part, Daemon)
-                     or (isinstance(part, AgentPart) and part.port is not None))
+    def daemons(self) -> tuple[Daemon | AgentResource, ...]:
+        """All resources of the group that listen on a port."""
+        return tuple(resource for resource in self.group if isinstance(resource, Daemon)
+                     or (isinstance(resource, AgentResource) and resource.port is not None))
 
     @property
     def virtual_server(self) -> VirtualServer | None:
         """The group's IPVS service, if it has one."""
-        return next((part for part in self.group if isinstance(part, VirtualServer)), None)
+        return next((resource for resource in self.group if isinstance(resource, VirtualServer)), None)
 
     @property
     def export(self) -> NfsExport | None:
         """The group's export, if it has one."""
-        return next((part for part in self.group if isinstance(part, NfsExport)), None)
+        return next((resource for resource in self.group if isinstance(resource, NfsExport)), None)
 
     @property
     def port(self) -> int | None:
-        """Where clients ask; None where there is nothing that answers."""
+        """The port that clients probe, or None if nothing answers."""
         if self.client is not None:
             return self.client.port
-        part = self.daemon or self.virtual_server
-        return part.port if part else None
+        resource = self.daemon or self.virtual_server
+        return resource.port if resource else None
 
     @property
-    def asked_at_vip(self) -> bool:
-        """Whether its clients ask at its VIP: then those behind a router must hear who has that."""
+    def is_probed_at_vip(self) -> bool:
+        """Whether clients probe its VIP. Routed clients then depend on the announcements of the VIP."""
         return (self.vip is not None and self.port is not None and self.active == "one" and self.client is None)
 
     @property
     def protocol(self) -> str:
-        """What its clients speak: http, mysql, ..., a name in ``fenceline.observe.askers``."""
-        if isinstance(self.daemon, AgentPart):
+        """The clients' protocol (http, mysql, ...): the name of a prober in ``fenceline.observe.probers``."""
+        if isinstance(self.daemon, AgentResource):
             return next(iter(self.daemon.ask), "tcp")
-        return self.daemon.about.protocol if self.daemon else "http"
+        return self.daemon.daemon_kind.protocol if self.daemon else "http"
 
     @property
-    def question(self) -> str | None:
-        """What its clients ask in their protocol; None: what is usual there."""
-        return next(iter(self.daemon.ask.values()), None) if isinstance(self.daemon, AgentPart) else None
+    def probe_request(self) -> str | None:
+        """The clients' request in that protocol, or None for the protocol's default."""
+        return next(iter(self.daemon.ask.values()), None) if isinstance(self.daemon, AgentResource) else None
 
     @property
-    def asked_every(self) -> float | None:
-        """Time (s) between two questions of its clients; None: what is usual in their protocol."""
+    def probe_interval_s(self) -> float | None:
+        """Seconds between two probes, or None for the protocol's default."""
         return self.daemon.every if self.daemon else None
 
     @property
-    def is_ledger(self) -> bool:
-        """Whether clients can commit numbered records to it and read them back."""
-        return self.client is not None or (isinstance(self.daemon, Daemon) and self.daemon.about.supports_appends)
+    def supports_appends(self) -> bool:
+        """Whether it supports the append workload: clients commit numbered records and read them back."""
+        return self.client is not None or (isinstance(self.daemon, Daemon) and self.daemon.daemon_kind.supports_appends)
 
     @property
     def real_servers(self) -> tuple[str, ...]:
-        """The machines that answer in the end; empty where the node with the address answers itself."""
+        """The machines that requests are forwarded to. Empty if the node with the address answers them."""
         if self.client is not None:
             return (self.client.node,)
-        part = self.daemon or self.virtual_server
-        return part.real_servers if isinstance(part, (Daemon, VirtualServer)) else ()
+        resource = self.daemon or self.virtual_server
+        return resource.real_servers if isinstance(resource, (Daemon, VirtualServer)) else ()

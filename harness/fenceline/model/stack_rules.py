@@ -1,4 +1,4 @@
-"""What a topology must be like for its cluster software to run it. Each problem starts with the path to its field."""
+"""Validation of a topology against what its cluster software supports."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ from fenceline.model.fencing import SBD
 from fenceline.model.stack import stacks_with
 
 if TYPE_CHECKING:
-    from fenceline.model.shape import Shape
+    from fenceline.model.topology_fields import TopologyFields
 
 
-def stack_problems(topology: Shape) -> list[str]:
-    """Everything that the topology's stack could not do, one line each; empty if it can all be done."""
-    planted = [f"services.{name}.mistakes: only the stack {stacks_with('manages_resources')} can be told of these"
+def stack_problems(topology: TopologyFields) -> list[str]:
+    """Return one line per problem, each starting with the path to the field."""
+    mistake_problems = [f"services.{name}.mistakes: these can only be seeded with the stack {stacks_with('manages_resources')}"
                for name, service in topology.services.items()
                if service.mistakes and not topology.stack.manages_resources]
-    return planted + _remote(topology) + topology.stack.problems(topology)
+    return mistake_problems + _remote_node_problems(topology) + topology.stack.problems(topology)
 
 
-def _remote(topology: Shape) -> list[str]:
-    found = []
+def _remote_node_problems(topology: TopologyFields) -> list[str]:
+    problems = []
     for node in topology.nodes_with("remote"):
         path = f"nodes.{node}.role"
         if not topology.stack.manages_resources:
-            found.append(f"{path}: remote nodes are for the stack {stacks_with('manages_resources')}")
+            problems.append(f"{path}: remote nodes are for the stack {stacks_with('manages_resources')}")
         if topology.has_storage:
-            found.append(f"{path}: no disk is shared with a remote node: leave storage out")
+            problems.append(f"{path}: remote nodes cannot use shared storage: remove the storage section")
         if SBD in topology.fencing.devices:
-            found.append(f"{path}: a remote node has no SBD here: fence it by ipmi or not at all")
-    return found
+            problems.append(f"{path}: SBD is not supported on remote nodes: use ipmi or no fencing")
+    return problems

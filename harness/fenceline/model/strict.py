@@ -1,4 +1,4 @@
-"""What every model of a topology is made of."""
+"""The base model and the string types that all topology models use."""
 
 from __future__ import annotations
 
@@ -44,11 +44,11 @@ GuestPath = Annotated[str, AfterValidator(guest_path)]
 AbsoluteGuestPath = Annotated[str, Field(pattern=r"^/\S+$"), AfterValidator(guest_path)]
 #: Relative to the root of a disk.
 RelativeGuestPath = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9_./-]*$"), AfterValidator(guest_path)]
-#: Stands unquoted in fstab, haresources and shell lines.
+#: Safe to use unquoted in fstab, haresources and shell commands.
 Mountpoint = Annotated[str, Field(pattern=r"^/[A-Za-z0-9/_.-]+$"), AfterValidator(guest_path)]
 
 
 class Strict(BaseModel):
-    """A frozen model without unknown fields."""
+    """A frozen model that forbids unknown fields."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")

@@ -1,17 +1,17 @@
-"""What Corosync bears of packet loss, from its own figures.
+"""A model of how much packet loss Corosync tolerates, derived from its timing constants.
 
-Two things part members that lose packets at random. Sources: corosync 3.1, exec/totemconfig.c (the defaults and what
-follows from the token) and corosync.conf(5); kronosnet 1.25, libknet/threads_heartbeat.c and threads_rx.c (pings).
+Random loss can split members in two ways:
 
-- The token. Who has sent it on repeats it every ``retransmit`` until it sees that the next has it; who has not got it
-  back within ``token`` forms a new membership. Idle, the first member holds it for ``hold`` in each rotation, which is
-  gone from that time.
-- knet's link. A link on which no answer to a ping came for ``ping_timeout`` is down, and nothing is sent on it until
-  ``pong_count`` answers in a row have come and one more: half a token at best. So a link that is down costs no member
-  only if no ping is lost in that time.
+- The token is lost. Its sender retransmits it every ``retransmit`` until the next member has it. A member that does not
+  get it back within ``token`` forms a new membership. In an idle ring the first member holds the token for ``hold`` per
+  rotation, which shortens the time left for retransmissions.
+- A knet link goes down, because no ping was answered for ``ping_timeout``. It carries nothing until ``pong_count`` + 1
+  consecutive answers have come, which takes at least half a token timeout. The membership survives only if no ping is
+  lost in that time.
 
-Measured (two members, token 1 s, 10 % lost for 50 s, on a busy host): 11 links down and 5 memberships lost; this says
-14 and 7.
+Sources: corosync 3.1, exec/totemconfig.c and corosync.conf(5); kronosnet 1.25, libknet/threads_heartbeat.c and
+threads_rx.c. With two members, a token of 1 s and 10 % loss for 50 s, the model predicts 14 link failures and 7 lost
+memberships. A busy host showed 11 and 5.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ if TYPE_CHECKING:
 
 #: corosync's defaults: TOKEN_RETRANSMITS_BEFORE_LOSS_CONST, KNET_PONG_COUNT.
 RETRANSMITS, PONG_COUNT = 4, 2
-#: So much of a token's time (s) is left to a host that is slow for a moment: the guest that has the token waits for a
-#: CPU. Another loss has to fit into what remains.
-ROOM = 0.3
+#: Seconds of the token timeout that are reserved for the token's holder waiting for a host CPU. Retransmissions must
+#: fit into the rest.
+HOST_MARGIN_S = 0.3
 
 
 @dataclass(frozen=True, slots=True)
 class Totem:
-    """Corosync's figures (s) for a ``token`` (s), ``members``, and ``links`` between each two of them."""
+    """Corosync's timing for a ``token`` timeout in seconds, a number of ``members``, and ``links`` per pair."""
 
     token: float
     members: int = 2
@@ -40,10 +40,10 @@ class Totem:
 
     @staticmethod
     def of(topology: Topology) -> Totem:
-        """Those of ``topology``.
+        """Return the timing of ``topology``.
 
         Raises:
-            ValueError: its stack is not on Corosync.
+            ValueError: If its stack does not use Corosync.
         """
         if not topology.stack.on_corosync:
             raise ValueError(f"{topology.name}: the stack {topology.stack.kind} has no token")
@@ -51,54 +51,56 @@ class Totem:
 
     @property
     def retransmit(self) -> float:
-        """Between two repetitions of the token: 0.238 s for 1 s."""
+        """Seconds between two retransmissions of the token: 0.238 for a token of 1 s."""
         return self.token / (RETRANSMITS + 0.2)
 
     @property
     def hold(self) -> float:
-        """For how long the first member holds an idle token: 0.180 s for 1 s."""
+        """Seconds for which the first member holds an idle token: 0.180 for a token of 1 s."""
         return self.retransmit * 0.8 - 0.010
 
     @property
     def ping_interval(self) -> float:
-        """Between two pings of a link: 0.25 s for 1 s."""
+        """Seconds between two pings on a link: 0.25 for a token of 1 s."""
         return self.token / (PONG_COUNT * 2)
 
     @property
     def ping_timeout(self) -> float:
-        """Without an answer for so long a link is down: 0.5 s for 1 s."""
+        """Seconds without an answer after which a link is down: 0.5 for a token of 1 s."""
         return self.token / PONG_COUNT
 
-    def losses_borne(self, room: float = ROOM) -> int:
-        """How many losses one rotation of the token bears, with ``room`` (s) for a slow host: one more, and the token
-        is lost."""
-        return max(0, math.floor((self.token - self.hold - room) / self.retransmit))
+    def tolerated_losses(self, margin_s: float = HOST_MARGIN_S) -> int:
+        """Return how many lost packets one token rotation survives, with ``margin_s`` reserved for a slow host."""
+        return max(0, math.floor((self.token - self.hold - margin_s) / self.retransmit))
 
-    def chance_apart(self, share: float, seconds: float) -> float:
-        """The chance that members lose each other within ``seconds`` where each packet is lost with the chance
-        ``share``."""
-        return 1 - math.exp(-self.times_apart(share, seconds))
+    def split_probability(self, loss_rate: float, seconds: float) -> float:
+        """Return the probability of a split within ``seconds``, if each packet is lost with probability ``loss_rate``.
+        """
+        return 1 - math.exp(-self.expected_splits(loss_rate, seconds))
 
-    def times_apart(self, share: float, seconds: float) -> float:
-        """How often, on average, members lose each other within ``seconds``, likewise."""
+    def expected_splits(self, loss_rate: float, seconds: float) -> float:
+        """Return the expected number of splits within ``seconds``, if each packet is lost with probability
+        ``loss_rate``.
+        """
         rotations = seconds / self.hold
-        token = rotations * _more_losses(share, self.losses_borne(), self.members)
-        unanswered = 1 - (1 - share) ** 2  # the ping or its answer
+        token = rotations * _probability_of_more_losses(loss_rate, self.tolerated_losses(), self.members)
+        unanswered = 1 - (1 - loss_rate) ** 2  # the ping or its answer
         pings = seconds / self.ping_interval * self.members * (self.members - 1)
         down = unanswered ** math.ceil(self.ping_timeout / self.ping_interval)
         stays_down = 1 - (1 - unanswered) ** (PONG_COUNT + 1)
-        # all links of a pair at once; each is as likely
+        # all links of a pair must fail at once, each with the same probability
         link = pings * (down * stays_down) ** self.links
         return token + link
 
-    def tolerated(self, seconds: float) -> float:
-        """The largest share of packets (in steps of 0.1 %) that may be lost for ``seconds`` with a chance of
-        no more than 0.5 % that members lose each other: below what the cluster tolerates."""
-        steps = next(step for step in range(1, 1001) if self.chance_apart(step / 1000, seconds) > 0.005) - 1
+    def tolerated_loss_rate(self, seconds: float) -> float:
+        """Return the largest loss rate, in steps of 0.001, that causes a split within ``seconds`` at most 0.5 % of the
+        time.
+        """
+        steps = next(step for step in range(1, 1001) if self.split_probability(step / 1000, seconds) > 0.005) - 1
         return steps / 1000
 
 
-def _more_losses(share: float, losses: int, hops: int) -> float:
-    """The chance of more than ``losses`` losses before the ``hops``-th success."""
-    borne = sum(math.comb(hops - 1 + k, k) * share ** k * (1 - share) ** hops for k in range(losses + 1))
-    return max(0.0, 1 - borne)
+def _probability_of_more_losses(loss_rate: float, losses: int, hops: int) -> float:
+    """Return the probability of more than ``losses`` lost packets before ``hops`` packets have been delivered."""
+    at_most = sum(math.comb(hops - 1 + k, k) * loss_rate ** k * (1 - loss_rate) ** hops for k in range(losses + 1))
+    return max(0.0, 1 - at_most)

@@ -1,4 +1,4 @@
-"""Durations, sizes and bandwidths as people write them in a topology: "500ms", "1.5s", "2min"; "64M", "1G"; "1Gbit"."""
+"""Durations, sizes and bandwidths in a topology: "500ms", "1.5s", "2min"; "64M", "1G"; "1Gbit"."""
 
 from __future__ import annotations
 
@@ -17,29 +17,29 @@ _BITS = {"K": 10**3, "M": 10**6, "G": 10**9}
 
 
 def parse_duration(value: object) -> float:
-    """Seconds in ``value``: a number of seconds, or text with ms, s, min or h.
+    """Return the seconds in ``value``, which is a number of seconds, or text with ms, s, min or h.
 
     Raises:
-        ValueError: not a duration.
+        ValueError: If it is not a duration.
     """
     if isinstance(value, (int, float)) and not isinstance(value, bool):
         if value < 0:
             raise ValueError("a duration can't be negative")
         if not math.isfinite(value):
-            raise ValueError(f"{value} is not a duration: it must end")
+            raise ValueError(f"{value} is not a duration: it must be finite")
         return float(value)
     match = _DURATION.match(value) if isinstance(value, str) else None
     if not match:
         raise ValueError(f"{value!r} is not a duration: write for example 500ms, 2s or 1min")
-    # not multiplied by 0.001: 700ms and 0.7s are to be the same number
+    # multiplying by 0.001 would make 700ms differ from 0.7s
     return float(match[1] + "e-3") if match[2] == "ms" else float(match[1]) * _SECONDS[match[2]]
 
 
 def parse_size(value: object) -> int:
-    """Bytes in ``value``: an integer of bytes, or text with K, M or G (binary).
+    """Return the bytes in ``value``, which is an integer, or text with the binary prefix K, M or G.
 
     Raises:
-        ValueError: not a size.
+        ValueError: If it is not a size.
     """
     if isinstance(value, int) and not isinstance(value, bool) and value > 0:
         return value
@@ -50,11 +50,10 @@ def parse_size(value: object) -> int:
 
 
 def parse_bandwidth(value: object) -> int:
-    """Bits a second in ``value``: text with kbit, Mbit or Gbit (decimal), as tc(8) has it. A bare number is refused:
-    nobody would know whether it is of bits or of bytes.
+    """Return the bits per second in ``value``, which is text with kbit, Mbit or Gbit (decimal, as in tc(8)).
 
     Raises:
-        ValueError: not a bandwidth.
+        ValueError: If it is not a bandwidth. A bare number is refused, because it could mean bits or bytes.
     """
     match = _BANDWIDTH.match(value) if isinstance(value, str) else None
     bits = round(float(match[1]) * _BITS[match[2].upper()]) if match else 0
@@ -64,13 +63,13 @@ def parse_bandwidth(value: object) -> int:
 
 
 def format_bandwidth(bits: int) -> str:
-    """``bits`` a second as a topology would write it."""
+    """Format ``bits`` per second as in a topology."""
     prefix = next((prefix for prefix in "GM" if bits >= _BITS[prefix]), "k")
     return f"{bits / _BITS[prefix.upper()]:.12g}{prefix}bit"
 
 
 def format_duration(seconds: float) -> str:
-    """``seconds`` as a topology would write it."""
+    """Format ``seconds`` as in a topology."""
     return f"{seconds * 1000:.12g}ms" if seconds < 1 else f"{seconds:.12g}s"
 
 

@@ -83,8 +83,8 @@ class ClientObserver(TimedObserver):
         self._targets = self._targets_in(topology)
         askers = {name: ASKERS[topology.services[name].protocol] for name in self._targets}
         self._dialogues = {name: asker.dialogue for name, asker in askers.items()}
-        self._questions = {name: topology.services[name].question for name in self._targets}
-        self._usual = {name: topology.services[name].asked_every or asker.interval for name, asker in askers.items()}
+        self._questions = {name: topology.services[name].probe_request for name in self._targets}
+        self._usual = {name: topology.services[name].probe_interval_s or asker.interval for name, asker in askers.items()}
         self._nodes = set(topology.nodes)
         self._asked: dict[Target, list[_Question]] = {
             target: [] for targets in self._targets.values() for target in targets}
@@ -268,7 +268,7 @@ class RoutedClientObserver(ClientObserver):
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
         """Those that are asked at a VIP: other addresses don't move."""
         return {name: targets for name, targets in all_targets(topology).items()
-                if topology.services[name].asked_at_vip}
+                if topology.services[name].is_probed_at_vip}
 
     def _pause_at(self, target: Target) -> float:
         return max(INTERVAL_ROUTED, self._usual[target.service])

@@ -22,7 +22,7 @@ from fenceline.machines.frames import BROADCAST
 from fenceline.machines.network import Networks
 from fenceline.machines.sockets import ArpFrames
 from fenceline.model.addressing import harness_address, node_of_mac
-from fenceline.model.machines import is_machine
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
@@ -112,7 +112,7 @@ class WireObserver(TimedObserver):
         super().__init__(log, loop)
         self._fabric, self._topology = fabric, topology
         self._vips = [str(part.address) for service in topology.services.values() for part in service.vips]
-        self._machines = {str(service.vip.address) for service in topology.services.values() if is_machine(service)}
+        self._machines = {str(service.vip.address) for service in topology.services.values() if is_virtual_machine(service)}
         self._run = {node: Throttle() for node in topology.service_nodes}  # of machines, by who runs them
         self._throttle, self._sent, self._segment = Throttle(), Throttle(), -1
         self._bridges: list[tuple[Any, str]] = []

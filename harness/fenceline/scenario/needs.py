@@ -11,7 +11,7 @@ import yaml
 
 from fenceline.core.errors import FencelineError
 from fenceline.model.documents import parse_yaml
-from fenceline.model.load import TopologyError, load_changed
+from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.scenario.reading import Reading, readings
 from fenceline.scenario.roles import THE_DC
@@ -114,7 +114,7 @@ def topology_of(steps: Iterable[Any], own: Sequence[Path] = ()) -> Topology | No
                 changes = parse_yaml(step.docstring or "")
             except yaml.YAMLError as error:
                 raise TopologyError(f"the changes to the topology {match[1]!r} are not YAML: {error}") from error
-        topology = load_changed(match[1], own, changes if isinstance(changes, dict) else None, "the scenario")
+        topology = load_with_overrides(match[1], own, changes if isinstance(changes, dict) else None, "the scenario")
         if match[2] not in topology.services:
             raise TopologyError(f"the topology {match[1]!r} has no service {match[2]!r}; it has "
                                 f"{', '.join(topology.services) or 'none'}")

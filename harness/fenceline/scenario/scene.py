@@ -12,7 +12,7 @@ from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
 from fenceline.judge.settled import silent_for
 from fenceline.model.event import Event
-from fenceline.model.load import lasting_name, load_changed
+from fenceline.model.load import stable_name, load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
 from fenceline.scenario.anchors import Anchors
@@ -65,8 +65,8 @@ class ScenarioContext:
         Raises:
             FencelineError: there is none.
         """
-        topology = load_changed(name, self._topologies, changes, "the scenario", self._release)
-        self.given = lasting_name(name, self._topologies), changes
+        topology = load_with_overrides(name, self._topologies, changes, "the scenario", self._release)
+        self.given = stable_name(name, self._topologies), changes
         if service not in topology.services:
             raise ClusterError(f"the topology {name!r} has no service {service!r}; "
                                f"it has {', '.join(topology.services) or 'none'}")

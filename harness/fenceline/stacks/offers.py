@@ -22,7 +22,7 @@ from collections.abc import Iterable
 
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.fencing import IPMI, SBD
-from fenceline.model.machines import is_machine
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Service, Topology
 
@@ -87,9 +87,9 @@ def offers(topology: Topology) -> frozenset[str]:
     for name, service in topology.services.items():
         if service.active == "one" and len(topology.preferred_nodes(name)) > 1:
             found.add(f"failover {name}")
-        if service.daemon is not None and not is_machine(service):
+        if service.daemon is not None and not is_virtual_machine(service):
             found.add(f"process {name}")
-            if not service.daemon.ended_by:  # threads of the kernel
+            if not service.daemon.kill_command:  # threads of the kernel
                 found.add(f"process {name} that a signal stops")
         if agent_file(service) and not topology.stack.runs_everywhere:
             found.add(f"agent {name}")

@@ -12,7 +12,7 @@ from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.fabric import VirtualFabric
 from fenceline.machines.virtual.frames import HEADER, Frame
 from fenceline.machines.virtual.switch import LATENCY, NS_PER_BYTE, Port, Rule, Switch
-from fenceline.model.load import TopologyError, dump_topology, load_changed, parse_topology
+from fenceline.model.load import TopologyError, dump_topology, load_with_overrides, parse_topology
 
 A, B, C = (bytes.fromhex(f"52540000000{number}") for number in (1, 2, 3))
 EVERYBODY = b"\xff" * 6
@@ -191,7 +191,7 @@ def test_a_checksum_that_was_left_to_the_card_is_filled_in():
 
 
 def test_a_network_between_two_sites_takes_what_its_line_says():
-    topology = load_changed("web-iscsi", (), {"networks": {"heartbeat": {"line": {
+    topology = load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"line": {
         "latency": "15ms", "jitter": 0, "bandwidth": "8Mbit"}}}}, "the test")
     clock = VirtualClock()
     try:
@@ -216,4 +216,4 @@ def test_a_network_between_two_sites_takes_what_its_line_says():
     ({"bandwidth": "0Gbit"}, "not a bandwidth")])
 def test_a_line_that_makes_no_sense_is_refused(line, said):
     with pytest.raises(TopologyError, match=said):
-        load_changed("web-iscsi", (), {"networks": {"heartbeat": {"line": line}}}, "the test")
+        load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"line": line}}}, "the test")

@@ -33,7 +33,7 @@ def image_build(args: argparse.Namespace) -> int:
     if args.topology is not None:
         topology = load_topology(args.topology, current_project().topologies)
         guests = topology.guests
-    images = [ensure_image(say, over.over(guest)) for guest in guests if not guest.image]
+    images = [ensure_image(say, over.merged_over(guest)) for guest in guests if not guest.image]
     for image in dict.fromkeys(images):
         print(f"path: {image.rootfs.parent}\nkey:  {image.key}\n"
               f"size: {size_of(image.rootfs.parent) / 2**20:.0f} MiB")

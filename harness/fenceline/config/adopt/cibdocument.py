@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.fate import Fates
 from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
-from fenceline.model.pacemakerwords import cib_head
+from fenceline.model.pacemaker_options import cib_header
 
 #: The newest schema of the guest's Pacemaker, 2.1.5.
 _SCHEMA = (3, 9)
@@ -41,7 +41,7 @@ def document(root: Element, cib: Cib, fates: Fates) -> str:
         else:
             merged[one.tag] = one
     _number(merged)
-    whole = ET.Element("cib", cib_head(_schema(cib, fates)))
+    whole = ET.Element("cib", cib_header(_schema(cib, fates)))
     configuration = ET.SubElement(whole, "configuration")
     for one in merged.values():
         configuration.append(_as_xml(one, cib))

@@ -24,7 +24,7 @@ from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.names import identifier
 from fenceline.config.convert.votequorum import QUORUM_HOST
 from fenceline.core.errors import FencelineError
-from fenceline.model.placement import circle
+from fenceline.model.placement_rules import find_cycle
 from fenceline.model.units import format_duration
 
 
@@ -277,7 +277,7 @@ class Shape:
 def _without_circles(services: dict[str, Any]) -> None:
     """Takes away what makes services wait for each other: nothing of that kind is promised."""
     for word in ("after", "colocated_with"):
-        while names := circle({name: service.get(word, ()) for name, service in services.items()}):
+        while names := find_cycle({name: service.get(word, ()) for name, service in services.items()}):
             first = services[names[0]]
             first[word].remove(names[1])
             if not first[word]:

@@ -11,17 +11,17 @@ from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import BOOLEANS, Settings
-from fenceline.model.pacemakerwords import META, PROPERTIES, SAID_BY
+from fenceline.model.pacemaker_options import META_ATTRIBUTES, PROPERTIES, FIELD_BY_PROPERTY
 
 #: {what knows them: the words}
 _KNOWN = {name: words.split() for name, words in {
     # with what topologies are never told, or what Pacemaker 1 called otherwise
-    "properties": " ".join(sorted(PROPERTIES | SAID_BY.keys())) + """
+    "properties": " ".join(sorted(PROPERTIES | FIELD_BY_PROPERTY.keys())) + """
         cluster-ipc-limit crmd-finalization-timeout crmd-integration-timeout crmd-transition-delay dc-version
         election-timeout enable-acl have-watchdog join-finalization-timeout join-integration-timeout
         last-lrm-refresh node-health-base node-health-green node-health-red node-health-yellow
         node-pending-timeout pe-error-series-max pe-input-series-max pe-warn-series-max remove-after-stop""",
-    "meta": " ".join(sorted(META)) + """
+    "meta": " ".join(sorted(META_ATTRIBUTES)) + """
         container-attribute-target master-max master-node-max provides remote-addr remote-allow-migrate
         remote-connect-timeout remote-node remote-port""",
     "booleans": """

@@ -15,7 +15,7 @@ from fenceline.core.qemu import QEMU_CONF
 from fenceline.daemons.virtual_machine import watch
 from fenceline.daemons.virtual_machine.program import program
 from fenceline.guest.seed import Seed
-from fenceline.model.machines import is_machine
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Service
 
 _OWN = "/etc/fenceline/machines"
@@ -114,7 +114,7 @@ def _image(name: str, service: Service) -> str:
 
 def seed_machine(seed: Seed, name: str, service: Service) -> None:
     """Gives the node of ``seed`` what it needs to run ``service``'s virtual machine, if it is one."""
-    if not is_machine(service):
+    if not is_virtual_machine(service):
         return
     daemon, address = service.daemon, service.vip.address
     seed.add(f"{_OWN}/program", base64.encodebytes(program()).decode())

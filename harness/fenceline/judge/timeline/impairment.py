@@ -41,7 +41,7 @@ def fencing_within_s(topology: Topology) -> float:
     """
     detection_s = 2 * common_impacts.member_timeout_s(topology)
     fencing = topology.fencing
-    return detection_s + fencing.timeout * max(1, len(fencing.in_order)) + fencing.waits_s
+    return detection_s + fencing.timeout * max(1, len(fencing.effective_levels)) + fencing.max_delay_s
 
 
 @dataclass(slots=True)

@@ -19,7 +19,7 @@ from fenceline.machines.virtual.rules import SwitchRules
 from fenceline.machines.virtual.sockets import FrameSocket, TcpSocket, UdpSocket
 from fenceline.machines.virtual.switch import Port, Switch
 from fenceline.model.addressing import address, bmc_address, harness_address, mac, pdu_address, router_address
-from fenceline.model.shape import Line
+from fenceline.model.topology_fields import LinkQuality
 from fenceline.model.topology import Topology
 
 _ASK_AGAIN = 0.1  # s between two ARP probes
@@ -41,7 +41,7 @@ class VirtualFabric(SwitchRules):
         self.hosts: dict[str, Host] = {}
         self.routers: dict[str, Host] = {}
         for number, (network, settings) in enumerate(topology.networks.items()):
-            line = settings.line or Line()
+            line = settings.line or LinkQuality()
             self.switches[network] = Switch(calendar, network, seed, round(line.jitter * SECOND),
                                             round(line.latency * SECOND), 8 * SECOND / line.bandwidth)
             addresses = []

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.frames import Frame
 
-LATENCY = 100_000  # ns from port to port at the least: see ``fenceline.model.shape.Line``
+LATENCY = 100_000  # ns from port to port at the least: see ``fenceline.model.topology_fields.LinkQuality``
 NS_PER_BYTE = 8  # 1 Gbit/s
 #: Called with a frame and the port that it came in by, before any rule.
 Tap = Callable[["Port", Frame], None]

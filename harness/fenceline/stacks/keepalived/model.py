@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from pydantic import Field
 
-from fenceline.model.declared import Words
+from fenceline.model.declared_daemons import Options
 from fenceline.model.stack import NO_QUORUM, STACKS, Quorum, StackModel
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Duration
@@ -33,11 +33,11 @@ class Extra(Strict):
     """What keepalived.conf can say beside the fields that there are: a keyword and its value, passed through as it is;
     a keyword without a value has ""."""
 
-    global_defs: Words = Field(default_factory=dict)
-    vrrp_instance: Words = Field(default_factory=dict, description="of every service")
-    services: dict[Name, Words] = Field(default_factory=dict, description="vrrp_instance of one service")
-    virtual_server: Words = Field(default_factory=dict)
-    real_server: Words = Field(default_factory=dict)
+    global_defs: Options = Field(default_factory=dict)
+    vrrp_instance: Options = Field(default_factory=dict, description="of every service")
+    services: dict[Name, Options] = Field(default_factory=dict, description="vrrp_instance of one service")
+    virtual_server: Options = Field(default_factory=dict)
+    real_server: Options = Field(default_factory=dict)
     text: str = Field("", description="whole blocks, at the end of the file")
 
 

@@ -10,10 +10,10 @@ from xml.etree import ElementTree as ET
 from fenceline.daemons import declared
 from fenceline.daemons.seeding import EXPORT_AGENT, agent_parameters, export_parameters
 from fenceline.model.addressing import service_subnet
-from fenceline.model.declared import AgentPart
-from fenceline.model.machines import is_machine
+from fenceline.model.declared_daemons import AgentResource
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.managed_resources import Promotable
-from fenceline.model.pacemakerwords import cib_head
+from fenceline.model.pacemaker_options import cib_header
 from fenceline.model.stack import StackModel
 from fenceline.model.storage import StorageKind, storage_kinds_in
 from fenceline.model.topology import Daemon, Filesystem, NfsExport, Resource, Service, Topology, Vip
@@ -51,7 +51,7 @@ def resource_name(service: str, part: Resource, group: tuple[Resource, ...] = ()
 
 def cib_xml(topology: Topology, bmc_password: str) -> str:
     """The whole document."""
-    cib = ET.Element("cib", cib_head(SCHEMA))
+    cib = ET.Element("cib", cib_header(SCHEMA))
     configuration = ET.SubElement(cib, "configuration")
     config = ET.SubElement(configuration, "crm_config")
     attributes(config, "cluster_property_set", "cib-bootstrap-options", cluster_properties(topology))
@@ -77,7 +77,7 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
         if service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints:
             dlm.add_constraints(constraints, resource_of(topology, name))
         constraints.extend(bonds(topology, name))
-        if is_machine(service):
+        if is_virtual_machine(service):
             constraints.extend(before_migration(topology, name, resource_name(name, service.daemon, service.group)))
     add_ping(resources, constraints, topology)
     add_levels(configuration, topology)
@@ -160,17 +160,17 @@ def _group(resources: ET.Element, topology: Topology, name: str, service: Servic
         if activation is not None:
             add_managed(group, activation, f"{name}-{activation.name}")
     for part in sorted(service.group, key=lambda part: "vip-first" in mistakes and part.kind != "vip"):
-        if part.kind != "vip" or not is_machine(service):  # a machine has its address itself
+        if part.kind != "vip" or not is_virtual_machine(service):  # a machine has its address itself
             _primitive(group, topology, name, service, part)
 
 
 def _primitive(group: ET.Element, topology: Topology, name: str, service: Service, part: Resource) -> None:
     identity = resource_name(name, part, service.group)
-    if isinstance(part, AgentPart) and part.prepare is not None:
+    if isinstance(part, AgentResource) and part.prepare is not None:
         told = declared.prepare_parameters(name, service, part)
         before = _add(group, f"{identity}-prepare", declared.PREPARE_AGENT, told, 10)
         pass_through(before, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT:g}s"}})
-    has_agent = isinstance(part, (Daemon, AgentPart))
+    has_agent = isinstance(part, (Daemon, AgentResource))
     agent = part.agent if has_agent else _AGENT[type(part)]
     depth = part.monitor_depth if isinstance(part, Filesystem) else 0
     # an init script and a unit have no parameters
@@ -221,7 +221,7 @@ def _parameters(topology: Topology, name: str, part: Resource) -> dict[str, str]
                 "options": mount.options, "force_unmount": "safe"}
     if isinstance(part, NfsExport):
         return export_parameters(topology, topology.services[name])
-    if isinstance(part, AgentPart):
+    if isinstance(part, AgentResource):
         return declared.parameters(name, topology.services[name], part)
     return agent_parameters(name, topology.services[name])
 

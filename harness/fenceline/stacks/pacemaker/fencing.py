@@ -93,20 +93,20 @@ def _waits(topology: Topology, node: str, device: str) -> dict[str, str]:
     """Who waits before it fences ``node``: only the first level's devices do."""
     fencing = topology.fencing
     base = {"pcmk_delay_base": format_duration(fencing.delay[node])} if node in fencing.delay else {}
-    return (base if device in fencing.in_order[0] else {}) | _later(topology, device, extra=False)
+    return (base if device in fencing.effective_levels[0] else {}) | _later(topology, device, extra=False)
 
 
 def _of_all(topology: Topology, device: str) -> dict[str, str]:
     """Who waits before it fences whom, of a ``device`` that fences everybody."""
     fencing = topology.fencing
     delays = ";".join(f"{node}:{format_duration(delay)}" for node, delay in fencing.delay.items())
-    base = {"pcmk_delay_base": delays} if delays and device in fencing.in_order[0] else {}
+    base = {"pcmk_delay_base": delays} if delays and device in fencing.effective_levels[0] else {}
     return base | _later(topology, device)
 
 
 def _later(topology: Topology, device: str, extra: bool = True) -> dict[str, str]:
     fencing = topology.fencing
-    drawn = fencing.delay_max and device in fencing.in_order[0]
+    drawn = fencing.delay_max and device in fencing.effective_levels[0]
     found = {"pcmk_delay_max": format_duration(fencing.delay_max)} if drawn else {}
     return found | fencing.extra.get(device, {}) if extra else found
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from pydantic import Field
 
-from fenceline.model.declared import Words
-from fenceline.model.machines import is_machine
+from fenceline.model.declared_daemons import Options
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.stack import STACKS, Quorum, StackModel
 from fenceline.model.strict import Name, SingleLine, Strict
 from fenceline.model.units import Duration
@@ -89,10 +89,10 @@ class Pacemaker(StackModel):
     migration_threshold: int = Field(0, ge=0, description="0: never")
     start_failure_is_fatal: bool = True
     secauth: bool = Field(True, description="authenticated and encrypted totem (knet aes256/sha256)")
-    properties: Words = Field(default_factory=dict, description="cluster properties, passed through as they are: "
+    properties: Options = Field(default_factory=dict, description="cluster properties, passed through as they are: "
                                                                 "node-health-strategy, ...")
-    resource_defaults: Words = Field(default_factory=dict, description="meta attributes that hold for all resources")
-    operation_defaults: Words = Field(default_factory=dict, description="attributes that hold for all operations")
+    resource_defaults: Options = Field(default_factory=dict, description="meta attributes that hold for all resources")
+    operation_defaults: Options = Field(default_factory=dict, description="attributes that hold for all operations")
     ping: Ping | None = Field(None, description="who pings whom, and what follows from it")
     config: SingleLine | None = Field(
         None, description="a folder with the cluster's own configuration, from where this file is, which is run as it "
@@ -137,7 +137,7 @@ class Pacemaker(StackModel):
         if self.runs_own_configuration:
             return None
         # a machine has its address itself
-        return resource_name(service, settings.daemon if is_machine(settings) and part.kind == "vip" else part,
+        return resource_name(service, settings.daemon if is_virtual_machine(settings) and part.kind == "vip" else part,
                              settings.group)
 
     def clears_failures(self, topology: Topology, service: str) -> bool:

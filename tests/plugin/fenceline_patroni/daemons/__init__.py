@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from fenceline.model.declared import declare
+from fenceline.model.declared_daemons import declare
 
 for _path in sorted(Path(__file__).parent.glob("*.yaml")):
     declare(_path)

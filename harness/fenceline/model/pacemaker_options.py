@@ -1,18 +1,21 @@
-"""Pacemaker's own words, and where a topology says them: for who looks for one among its fields, or writes it with
-underscores, which Pacemaker would take no notice of."""
+"""Pacemaker's option names, and the topology fields that set them.
+
+They are used for hints when a user writes such an option as a field, or spells it with underscores, which Pacemaker
+would ignore.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-#: Cluster properties that a field of the topology says, which the promises are judged by.
-SAID_BY = {
+#: Cluster properties that the judge relies on, and the topology field that sets each.
+FIELD_BY_PROPERTY = {
     "stonith-enabled": "fencing.method", "stonith-action": "fencing.action", "stonith-timeout": "fencing.timeout",
     "stonith-watchdog-timeout": "fencing.sbd.msgwait", "no-quorum-policy": "stack.quorum.without_quorum",
     "start-failure-is-fatal": "stack.start_failure_is_fatal", "dc-deadtime": "stack.dc_deadtime",
     "priority-fencing-delay": "fencing.priority_delay", "cluster-name": "name", "cluster-infrastructure": "stack.kind"}
 #: Meta attributes of a resource, a group or a clone.
-META = frozenset({
+META_ATTRIBUTES = frozenset({
     "allow-migrate", "allow-unhealthy-nodes", "clone-max", "clone-min", "clone-node-max", "critical", "failure-timeout",
     "globally-unique", "interleave", "is-managed", "maintenance", "migration-threshold", "multiple-active", "notify",
     "ordered", "priority", "promotable", "promoted-max", "promoted-node-max", "requires", "resource-stickiness",
@@ -24,47 +27,47 @@ PROPERTIES = frozenset({
     "node-health-strategy", "placement-strategy", "shutdown-escalation", "shutdown-lock", "shutdown-lock-limit",
     "startup-fencing", "stonith-max-attempts", "stop-all-resources", "stop-orphan-actions", "stop-orphan-resources",
     "symmetric-cluster", "transition-delay"})
-#: What other stacks, and people, call what a domain says.
-_OTHERS = {"nopreempt": "services.*.domain.failback", "auto-failback": "services.*.domain.failback",
+#: Options of other stacks and common informal names, and the topology field for each.
+_FIELD_BY_ALIAS = {"nopreempt": "services.*.domain.failback", "auto-failback": "services.*.domain.failback",
            "failback": "services.*.domain.failback", "stickiness": "services.*.meta: {resource-stickiness: ...}",
            "virtual-router-id": "stack.router_id_first", "router-id": "stack.router_id_first",
            "vrrp-script": "stack.track_scripts", "vrrp-scripts": "stack.track_scripts"}
 
-#: Of a part of a group: what its agent's actions are told, and where.
-_OF_ACTIONS = {
+#: Settings of a resource's operations, and their form under ``extra.operations``.
+_OPERATION_SETTINGS = {
     "operations": "{stop: {timeout: ...}}", "op": "{stop: {timeout: ...}}", "timeout": "{stop: {timeout: ...}}",
     "start-timeout": "{start: {timeout: ...}}", "stop-timeout": "{stop: {timeout: ...}}",
     "monitor-timeout": "{monitor: {timeout: ...}}", "on-fail": "{monitor: {on-fail: ...}}",
     "enabled": "{monitor: {enabled: ...}}"}
 
 
-def said_where(path: Sequence[str | int]) -> str | None:
-    """Where a topology says the word with which ``path`` ends, which is no field there; None where nobody knows."""
-    place, name = path[0], str(path[-1]).replace("_", "-")
-    if name in _OTHERS or name in SAID_BY:
-        return _OTHERS.get(name) or SAID_BY[name]
-    if place == "services" and name in _OF_ACTIONS:
-        return f"services.*.group.*.extra: {{operations: {_OF_ACTIONS[name]}}}"
+def field_for_option(path: Sequence[str | int]) -> str | None:
+    """Return the topology field to use instead of the unknown field at the end of ``path``, or None."""
+    section, name = path[0], str(path[-1]).replace("_", "-")
+    if name in _FIELD_BY_ALIAS or name in FIELD_BY_PROPERTY:
+        return _FIELD_BY_ALIAS.get(name) or FIELD_BY_PROPERTY[name]
+    if section == "services" and name in _OPERATION_SETTINGS:
+        return f"services.*.group.*.extra: {{operations: {_OPERATION_SETTINGS[name]}}}"
     if "group" in path and name in ("parameters", "params"):
         return "services.*.group.*.extra: {parameters: {...}}"
-    if place == "fencing" and name.startswith("pcmk-delay-"):
+    if section == "fencing" and name.startswith("pcmk-delay-"):
         return f"fencing.{'delay' if name.endswith('base') else 'delay_max'}"
-    if place == "services" and name in META:
+    if section == "services" and name in META_ATTRIBUTES:
         return f"services.*.meta: {{{name}: ...}}"
-    return f"stack.properties: {{{name}: ...}}" if place == "stack" and name in PROPERTIES else None
+    return f"stack.properties: {{{name}: ...}}" if section == "stack" and name in PROPERTIES else None
 
 
-def misspelt(path: str, words: Iterable[str]) -> Iterator[str]:
-    """Those of ``words``, passed through at ``path``, that Pacemaker has with hyphens."""
-    for word in words:
-        name = word.replace("_", "-")
-        if name != word and name in META | PROPERTIES | SAID_BY.keys():
-            yield f"{path}.{word}: Pacemaker has {name}, and would take no notice of this"
+def misspelt_options(path: str, keys: Iterable[str]) -> Iterator[str]:
+    """Yield a message for each of ``keys``, under the field ``path``, that has underscores in place of hyphens."""
+    for key in keys:
+        name = key.replace("_", "-")
+        if name != key and name in META_ATTRIBUTES | PROPERTIES | FIELD_BY_PROPERTY.keys():
+            yield f"{path}.{key}: Pacemaker would ignore this: write {name}"
 
 
-def cib_head(schema: str) -> dict[str, str]:
-    """The attributes of a CIB of ``schema`` that a cluster begins with, ours or one that was adopted."""
-    return {"crm_feature_set": "3.16.1",  # Pacemaker 2.1.5; a newer one is refused in a loop of restarts
+def cib_header(schema: str) -> dict[str, str]:
+    """Return the attributes of the ``cib`` element that a generated or adopted cluster starts with."""
+    return {"crm_feature_set": "3.16.1",  # Pacemaker 2.1.5; it restarts in a loop if the feature set is newer
             "validate-with": schema, "epoch": "1", "num_updates": "0",
-            "admin_epoch": "1",  # with 0 an empty configuration is the newer one as soon as a DC has written into it
+            "admin_epoch": "1",  # with 0, an empty CIB becomes the newer one as soon as a DC writes to it
             "have-quorum": "0"}

@@ -1,0 +1,109 @@
+"""Validation of declared applications, and of settings that are passed through to the cluster software."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from fenceline.model.declared_daemons import AgentResource, fill_markers
+from fenceline.model.pacemaker_options import FIELD_BY_PROPERTY, misspelt_options
+
+if TYPE_CHECKING:
+    from fenceline.model.service import Service
+    from fenceline.model.topology_fields import TopologyFields
+
+#: For each kind of resource, the agent parameters that a topology field already sets.
+_PARAMETERS = {
+    "vip": {"ip": "address", "cidr_netmask": "the service network's subnet"},
+    "filesystem": {"device": "lun, export or drbd", "directory": "mountpoint", "fstype": "its disk's filesystem",
+                   "options": "options"}}
+#: The kinds of resource that may occur more than once in a group.
+REPEATABLE_KINDS = ("vip", "filesystem", "resource")
+
+
+def declared_problems(topology: TopologyFields) -> list[str]:
+    """Return one line per problem, each starting with the path to the field."""
+    problems = []
+    for name, service in topology.services.items():
+        for index, resource in enumerate(service.group):
+            path = f"services.{name}.group.{index}"
+            if isinstance(resource, AgentResource):
+                problems += _agent_problems(topology, path, service, resource)
+            problems += _extra_problems(topology, path, resource)
+        if service.meta and not topology.stack.manages_resources:
+            problems.append(f"services.{name}.meta: {topology.stack.kind} has no meta attributes")
+        problems += _duplicate_problems(topology, name, service)
+    if topology.stack.manages_resources:
+        problems += [f"stack.properties.{key}: is already set by {field}" for key, field in FIELD_BY_PROPERTY.items()
+                  if key in topology.stack.properties]
+        for key in ("properties", "resource_defaults"):
+            problems += misspelt_options(f"stack.{key}", getattr(topology.stack, key))
+        for name, service in topology.services.items():
+            problems += misspelt_options(f"services.{name}.meta", service.meta)
+    return problems
+
+
+def _agent_problems(topology: TopologyFields, path: str, service: Service, resource: AgentResource) -> list[str]:
+    problems = []
+    if topology.stack.moves_addresses_only:
+        problems.append(f"{path}: {topology.stack.kind} only moves addresses and cannot run a resource")
+    if not topology.stack.manages_resources and resource.prepare is not None:
+        problems.append(f"{path}.prepare: is for the stack pacemaker")
+    if topology.stack.moves_by_preferred_node and (resource.port is None or len(service.daemons) > 1):
+        problems.append(f"{path}.port: with heartbeat a group can have only one application, and it needs a port to be observed")
+    if resource.ask and resource.port is None:
+        problems.append(f"{path}.port: required, because clients probe it (ask)")
+    if resource.ask and service.client is not None:
+        problems.append(f"{path}.ask: not allowed, because this service is probed through {service.client.node}")
+    if resource.parameters and not resource.agent.startswith("ocf:"):
+        problems.append(f"{path}.parameters: only OCF agents take parameters; configure {resource.agent} with files")
+    if resource.unknown_markers:
+        problems.append(f"{path}: there is no @{resource.unknown_markers[0]}@; there are @address@, @mountpoint@, @port@ and "
+                     "@service@")
+    for marker, value in (("mountpoint", service.filesystem), ("address", service.vip), ("port", resource.port)):
+        if value is None and _mentions(resource, marker):
+            problems.append(f"{path}: uses @{marker}@, but the group has none")
+    if service.filesystem is not None and _mentions(resource, "mountpoint") and (
+            service.group.index(resource) < service.group.index(service.filesystem)):
+        problems.append(f"{path}: uses @mountpoint@, so it must come after the file system in the group")
+    return problems
+
+
+def _mentions(resource: AgentResource, marker: str) -> bool:
+    texts = [*resource.parameters.values(), *resource.files.values(), *resource.setup]
+    if resource.prepare is not None:
+        texts += [resource.prepare.creates, resource.prepare.run]
+    return any(fill_markers(text, {marker: ""}) != text for text in texts)
+
+
+def _extra_problems(topology: TopologyFields, path: str, resource: object) -> list[str]:
+    extra = getattr(resource, "extra", None)
+    if extra is None or not (extra.parameters or extra.meta or extra.operations):
+        return []
+    if not topology.stack.manages_resources:
+        return [f"{path}.extra: holds Pacemaker settings, but the stack is {topology.stack.kind}"]
+    agent = getattr(resource, "agent", "ocf:")
+    problems = [f"{path}.extra.parameters.{key}: is already set by {field}"
+             for key, field in _PARAMETERS.get(resource.kind, {}).items() if key in extra.parameters]
+    if extra.parameters and not agent.startswith("ocf:"):
+        problems.append(f"{path}.extra.parameters: only OCF agents take parameters, not {agent}")
+    problems += misspelt_options(f"{path}.extra.meta", extra.meta)
+    if "interval" in extra.operations.get("monitor", {}):
+        problems.append(f"{path}.extra.operations.monitor.interval: is already set by monitor")
+    return problems
+
+
+def _duplicate_problems(topology: TopologyFields, name: str, service: Service) -> list[str]:
+    path = f"services.{name}.group"
+    problems = []
+    for kind in ("daemon", "export", "virtual-server"):
+        if sum(resource.kind == kind for resource in service.group) > 1:
+            problems.append(f"{path}: more than one {kind}")
+    for kind in REPEATABLE_KINDS:
+        if sum(resource.kind == kind for resource in service.group) > 1 and not topology.stack.manages_resources:
+            problems.append(f"{path}: more than one {kind}: this is supported with pacemaker, not with {topology.stack.kind}")
+    disks = [resource for resource in service.group if resource.kind == "filesystem"]
+    if len(disks) > 1 and any(topology.filesystem_type(resource) == "nfs" for resource in disks):
+        problems.append(f"{path}: more than one filesystem: all of them must be on disks (lun, drbd), not on an export")
+    ports = [resource.port for resource in service.daemons]
+    problems += [f"{path}: port {port} is there twice" for port in sorted(set(ports)) if ports.count(port) > 1]
+    return problems

@@ -1,0 +1,150 @@
+"""Applications that are declared in YAML: their resource agent, packages, port and probe, without Python code.
+
+A declaration is a mapping with the fields of ``AgentResource``. The registry ``DAEMONS`` holds the installed ones. A
+resource selects one with ``daemon: NAME`` and overrides only what differs.
+"""
+
+from __future__ import annotations
+
+import functools
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Annotated, Any, ClassVar, Literal
+
+from pydantic import BeforeValidator, Field, model_validator
+
+from fenceline.core.errors import FencelineError
+from fenceline.core.registry import Registry
+from fenceline.model.documents import read_mapping
+from fenceline.model.strict import AbsoluteGuestPath, GuestPath, Name, Strict
+from fenceline.model.units import Duration
+
+#: The raw YAML mapping of each declared application, by name.
+DAEMONS: Registry[dict[str, Any]] = Registry("daemon")
+
+#: Placeholders for the group's values in parameters, files and shell commands: @mountpoint@, ...
+MARKERS = ("address", "mountpoint", "port", "service")
+_MARKER = re.compile(r"@([a-z]+)@")
+
+
+def _option_value(value: object) -> object:
+    """Convert a YAML boolean or number to the string that a resource agent receives."""
+    if isinstance(value, bool):
+        return str(value).lower()
+    return str(value) if isinstance(value, (int, float)) else value
+
+
+OptionValue = Annotated[str, BeforeValidator(_option_value, json_schema_input_type=str | int | float | bool)]
+Options = dict[str, OptionValue]
+
+
+class Extra(Strict):
+    """Further Pacemaker settings of a resource, passed through unchanged."""
+
+    parameters: Options = Field(default_factory=dict, description="parameters of the resource agent")
+    meta: Options = Field(default_factory=dict, description="meta attributes: priority, migration-threshold, "
+                                                          "failure-timeout, resource-stickiness, ...")
+    operations: dict[Literal["start", "stop", "monitor", "promote", "demote", "notify", "reload"], Options] = Field(
+        default_factory=dict, description="attributes by operation: timeout, interval, on-fail, ...")
+
+
+class Prepare(Strict):
+    """A one-time initialisation of a disk. It runs where the file system is mounted, before the application starts."""
+
+    creates: GuestPath = Field(description="a path that exists once the initialisation is done")
+    run: str = Field(description="a shell command")
+
+
+ProbeInterval = Annotated[Duration | None, Field(
+    ge=0.008, description="time between two probes, for an application whose probes are expensive; outages may appear longer by this much; default: the protocol's usual interval")]
+
+
+class AgentResource(Strict):
+    """A resource that an OCF agent, a systemd unit or an LSB script starts and stops."""
+
+    kill_command: ClassVar[str] = ""  # it is an ordinary process, which signals reach
+
+    kind: Literal["resource"]
+    daemon: Name | None = Field(None, description="the name of a declared application, which supplies the defaults")
+    agent: Annotated[str, Field(pattern=r"^(ocf:[A-Za-z0-9_.-]+|systemd|lsb):[A-Za-z0-9_.@-]+$")]
+    parameters: Options = Field(default_factory=dict, description="parameters of the resource agent; @mountpoint@, @address@, @port@ and @service@ are replaced with the group's values, here, in files and in shell commands")
+    port: int | None = Field(None, ge=1, le=65535, description="the TCP port that it listens on, which shows observers where it runs")
+    process: Annotated[str, Field(pattern=r"^[^\s/]{1,15}$")] | None = Field(
+        None, description="the process name for pgrep -x; default: the last part of the agent's name")
+    ask: dict[Literal["http", "tcp", "mysql", "pgsql", "redis", "command"], str] = Field(
+        default_factory=dict, max_length=1, description="the clients' probe: a path (http), only a connection (tcp), a statement whose first column may name the answering node (mysql, pgsql), a command (redis), or a shell command that the host runs inside the fabric with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its output names the node)")
+    every: ProbeInterval = None
+    packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")], ...] = Field(
+        (), description="additional Debian packages for the guest image")
+    files: dict[AbsoluteGuestPath, str] = Field(
+        default_factory=dict, description="files that every node gets")
+    setup: tuple[str, ...] = Field((), description="shell commands that every node runs at boot, before any service")
+    prepare: Prepare | None = None
+    monitor: Duration = 5.0
+    extra: Extra = Extra()
+
+    @model_validator(mode="before")
+    @classmethod
+    def _apply_declaration(cls, raw: object) -> object:
+        if not isinstance(raw, dict) or not isinstance(raw.get("daemon"), str):
+            return raw
+        try:
+            declared = DAEMONS.find(raw["daemon"])
+        except KeyError as error:
+            if "agent" in raw:  # a saved run has all fields and needs no declaration
+                return raw
+            raise ValueError(f"daemon: {error.args[0]}; or set agent, port, ask and so on here") from None
+        merged = {key: {**declared[key], **raw[key]} for key in ("parameters", "files")
+                  if isinstance(raw.get(key), dict) and isinstance(declared.get(key), dict)}
+        return declared | raw | merged
+
+    @property
+    def name(self) -> str:
+        """The display name. It never equals the name of a ``DaemonKind``."""
+        return self.daemon or self.agent
+
+    @property
+    def process_name(self) -> str:
+        """The process name for ``pgrep -x``."""
+        return self.process or self.agent.rpartition(":")[2][:15]
+
+    @property
+    def unknown_markers(self) -> tuple[str, ...]:
+        """The ``@name@`` placeholders in its texts that are not in ``MARKERS``."""
+        texts = [*self.parameters.values(), *self.files.values(), *self.setup]
+        if self.prepare is not None:
+            texts += [self.prepare.creates, self.prepare.run]
+        return tuple(sorted({marker for text in texts for marker in _MARKER.findall(text)} - set(MARKERS)))
+
+
+def fill_markers(text: str, values: Mapping[str, str]) -> str:
+    """Return ``text`` with its markers replaced by ``values``."""
+    return _MARKER.sub(lambda match: values.get(match[1], match[0]), text)
+
+
+def declare(path: Path) -> None:
+    """Register the application that the file ``path`` declares, under the file's name without its suffix.
+
+    Raises:
+        FencelineError: If the file is not a YAML mapping with ``agent``, or the name is taken.
+    """
+    raw = read_mapping(path, FencelineError, "agent, port, ask, ...")
+    if "agent" not in raw:
+        raise FencelineError(f"{path}: a daemon is a mapping with agent, port, ask, ...")
+    try:
+        DAEMONS.register(path.stem, raw)
+    except TypeError as error:
+        raise FencelineError(f"{path}: {error}: give the file another name") from error
+
+
+@functools.cache
+def declare_folder(folder: Path) -> None:
+    """Register the YAML files in ``folder``, once. A missing folder is ignored.
+
+    Raises:
+        FencelineError: See ``declare``.
+    """
+    DAEMONS.load()
+    for path in sorted(folder.glob("*.yaml")):
+        declare(path)

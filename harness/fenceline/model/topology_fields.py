@@ -1,0 +1,198 @@
+"""The fields of a topology file, and the values that derive from them.
+
+Every model is frozen and forbids unknown fields. Rules that span several fields (a service names an existing disk, a
+two-node quorum has two nodes) are in ``consistency.py``, and ``Topology`` checks them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from ipaddress import IPv4Address, IPv4Network
+from typing import Annotated, Literal, Union
+
+from pydantic import Field
+
+from fenceline.model.declared_daemons import AgentResource
+from fenceline.model.fencing import Fencing
+from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
+from fenceline.model.guest import Guest
+from fenceline.model.virtual_machines import virtual_machine_packages
+from fenceline.model.service import Filesystem, Service
+from fenceline.model.stack import STACKS, default_stack
+from fenceline.model.storage import Disk, StorageKind, storage_kinds_in, storage_kinds, storage_model
+from fenceline.model.strict import Name, Strict
+from fenceline.model.units import Bandwidth, Duration, Size
+
+#: The ``storage`` section, with one field per installed kind.
+Storage = storage_model()
+#: The ``stack`` section: one of the installed kinds, selected by ``kind``.
+# noqa: UP007 - the members are only known at run time
+Stack = Annotated[Union[tuple(STACKS.values())], Field(discriminator="kind")]  # noqa: UP007
+NodeRole = Literal["cluster", "remote", "storage", "quorum-device", "real-server", "client"]
+NetworkRole = Literal["heartbeat", "service", "storage", "management"]
+
+
+class Node(Strict):
+    """A machine. ``cluster`` nodes are members. ``remote`` nodes run services without being members (pacemaker_remote).
+    The other roles support the cluster.
+    """
+
+    role: NodeRole = "cluster"
+    votes: int = Field(1, ge=0, le=16, description="the node's quorum votes")
+    memory: Size = Field(512 * 2**20, description="memory of the machine, for example 512M")
+    slowness: float = Field(1.0, ge=0.1, le=1000, description="the factor by which its CPU is slower, as on an old standby; virtual time only")
+    rc_local: tuple[str, ...] = Field((), description="shell commands that run at the end of each boot, for seeding defects that real clusters have")
+    guest: Guest | None = Field(None, description="overrides for the topology's guest: another release, more packages, files, ...")
+    networks: tuple[Name, ...] | None = Field(None, description="the networks that it is connected to; default: those that its role needs")
+    addresses: dict[Name, IPv4Address] = Field(default_factory=dict, description="its address by network; default: derived from its role and its position in the file")
+    bmc: IPv4Address | None = Field(None, description="its BMC's address in the management network; default: its own address there plus 100")
+
+
+class LinkQuality(Strict):
+    """Latency, jitter and bandwidth between two machines of a network. The defaults model a server room with one
+    switch. Other values need virtual time.
+    """
+
+    latency: Duration = Field(0.0001, ge=0.0001, le=1, description="one way")
+    jitter: Duration = Field(0.00002, le=1, description="the largest extra delay of a frame, chosen from the seed; the frames of one interface keep their order")
+    bandwidth: Bandwidth = Field(10**9, description="per interface, for example 100Mbit")
+
+
+class Network(Strict):
+    """A layer 2 segment: one bridge in the fabric."""
+
+    role: NetworkRole
+    subnet: IPv4Network
+    device: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.-]{0,14}$")] | None = Field(
+        None, description="the name of the nodes' interface in this network; default: eth0, eth1, ... in the order of the file")
+    line: LinkQuality | None = Field(None, description="latency, jitter and bandwidth, for example between two sites; virtual time only")
+
+
+class TopologyFields(Strict):
+    """The fields of a cluster's topology, without the consistency checks that ``Topology`` adds."""
+
+    name: Name
+    description: str = ""
+    mistakes: tuple[Name, ...] = Field((), description="defects that are seeded on purpose; a known misconfiguration is refused unless it is listed here, and the error message gives its name")
+    guest: Guest = Field(Guest(), description="the guest system of all machines")
+    upgrade: Guest | None = Field(None, description="overrides for a machine's guest when it is upgraded")
+    journal: Literal["volatile", "persistent"] = Field("volatile", description="persistent: journald's log survives reboots")
+    nodes: dict[Name, Node] = Field(min_length=1)
+    networks: dict[Name, Network] = Field(min_length=1)
+    storage: Storage = Storage()
+    stack: Stack = default_stack()
+    fencing: Fencing = Fencing()
+    services: dict[Name, Service] = Field(default_factory=dict)
+    survivor: Literal["any", "serving"] = Field("any", description="which side must survive a split that either side could survive; serving: the side that runs the services")
+    boot_time: Duration = Field(0.0, le=3600, description="time from power-on until the guest executes, which is minutes on a real server; the first boot has no delay")
+    work: Literal["free", "server"] = Field("free", description="the time that CPU work takes in virtual time: free: almost none; server: as on a real server. Other drivers ignore this")
+    side_by_side: bool | None = Field(None, description="in virtual time, run the machines in parallel on several host CPUs, with interrupts up to 1 ms late; default: on with twelve or more machines")
+    boot_deadline: Duration = Field(120.0, description="time within which a machine must answer once its guest executes (x 5 under emulation)")
+    form_deadline: Duration = Field(120.0, description="time within which the cluster must be healthy and answer (x 5 under emulation)")
+
+    def nodes_with(self, role: NodeRole) -> tuple[str, ...]:
+        """Return the names of the machines with ``role``, in the order of the file."""
+        return tuple(name for name, node in self.nodes.items() if node.role == role)
+
+    @property
+    def packages(self) -> frozenset[str]:
+        """The additional packages that its guests need."""
+        packages = {package for service in self.services.values() for resource in service.group
+                 if isinstance(resource, AgentResource) for package in resource.packages}
+        packages |= virtual_machine_packages(self) | ({"snmp"} if self.fencing.pdus else set())
+        return frozenset(packages | set(self.stack.packages))
+
+    def guest_of(self, node: str) -> Guest:
+        """Return the guest system of ``node``."""
+        base, overrides = self.guest.with_packages(self.packages), self.nodes[node].guest
+        return overrides.merged_over(base) if overrides is not None else base
+
+    def upgraded_guest_of(self, node: str) -> Guest:
+        """Return the guest system of ``node`` after an upgrade. It is unchanged if the topology has no ``upgrade``."""
+        return self.upgrade.merged_over(self.guest_of(node)) if self.upgrade else self.guest_of(node)
+
+    @property
+    def guests(self) -> list[Guest]:
+        """The guests of all machines, before and after an upgrade. The list may have duplicates."""
+        return [guest for node in self.nodes for guest in (self.guest_of(node), self.upgraded_guest_of(node))]
+
+    @property
+    def cluster_nodes(self) -> tuple[str, ...]:
+        """The members."""
+        return self.nodes_with("cluster")
+
+    def votes_of(self, nodes: Iterable[str]) -> int:
+        """Return the total votes of ``nodes``, without the quorum device's."""
+        return sum(self.nodes[node].votes for node in nodes)
+
+    @property
+    def device_votes(self) -> int:
+        """The quorum device's votes: 1, or with lms enough to give a single member quorum. 0 without a device."""
+        quorum = self.stack.quorum
+        if quorum.policy != "qdevice":
+            return 0
+        return len(self.cluster_nodes) - 1 if quorum.algorithm == "lms" else 1
+
+    @property
+    def expected_votes(self) -> int:
+        """The votes of all members and the quorum device."""
+        return self.votes_of(self.cluster_nodes) + self.device_votes
+
+    @property
+    def service_nodes(self) -> tuple[str, ...]:
+        """The nodes that can run services: members and remote nodes. Each has a fence device."""
+        return self.cluster_nodes + self.nodes_with("remote")
+
+    def networks_with(self, role: NetworkRole) -> tuple[str, ...]:
+        """Return the names of the networks with ``role``, in the order of the file."""
+        return tuple(name for name, network in self.networks.items() if network.role == role)
+
+    def nodes_in(self, network: str) -> tuple[str, ...]:
+        """Return the machines that are connected to ``network``, in the order of the file."""
+        return tuple(node for node in self.nodes if network in self.networks_of(node))
+
+    def networks_of(self, node: str) -> tuple[str, ...]:
+        """Return the networks that ``node`` is connected to, in the order of the file."""
+        configured = self.nodes[node].networks
+        if configured is not None:
+            return tuple(name for name in self.networks if name in configured)
+        if self.nodes[node].role in ("cluster", "remote"):
+            return tuple(self.networks)
+        # storage and quorum hosts stay off the heartbeat and service networks
+        roles = {"storage": {"management", "storage"}, "real-server": {"management", "service"},
+                 "client": {"management", "service"}}.get(self.nodes[node].role, {"management"})
+        return tuple(name for name, network in self.networks.items() if network.role in roles)
+
+    def filesystem_type(self, filesystem: Filesystem) -> str | None:
+        """Return the type of ``filesystem`` (ext4, nfs, gfs2, ...), or None if its disk has no file system."""
+        kind_and_disk = self.disk_of(filesystem)
+        return kind_and_disk[0].fstype(kind_and_disk[1]) if kind_and_disk else None
+
+    def disk_of(self, filesystem: Filesystem) -> tuple[StorageKind, Disk] | None:
+        """Return the storage kind and the disk of ``filesystem``, or None if there is no disk of that name."""
+        return next(((kind, disk) for kind in storage_kinds() if (name := getattr(filesystem, kind.disk_field)) is not None
+                     for disk in kind.disks(self) if disk.name == name), None)
+
+    @property
+    def cluster_mountpoints(self) -> frozenset[str]:
+        """The mountpoints of cluster file systems, which all nodes mount at once."""
+        return frozenset(resource.mountpoint for service in self.services.values() for resource in service.group
+                         if isinstance(resource, Filesystem) and self.filesystem_type(resource) in CLUSTER_FILESYSTEMS)
+
+    def storage_host(self, service: str) -> str | None:
+        """Return the host of ``service``'s file system. None if it has no file system, or the disks are local."""
+        filesystem = self.services[service].filesystem
+        kind_and_disk = self.disk_of(filesystem) if filesystem is not None else None
+        return kind_and_disk[0].host(self) if kind_and_disk else None
+
+    @property
+    def has_storage(self) -> bool:
+        """Whether the topology has any storage."""
+        return bool(storage_kinds_in(self))
+
+    def preferred_nodes(self, service: str) -> tuple[str, ...]:
+        """Return the nodes that may run ``service``, most preferred first."""
+        domain = self.services[service].domain
+        rest = () if domain.restricted and domain.nodes else tuple(
+            node for node in self.service_nodes if node not in domain.nodes)
+        return domain.nodes + rest
