@@ -13,7 +13,7 @@ from fenceline.config.adopt.outlets import PDUS
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.convert.fencedevices import IPMI
 from fenceline.config.convert.fencelevels import devices_in
-from fenceline.config.lint.addresses import floating
+from fenceline.config.lint.addresses import address_resources
 from fenceline.config.lint.levels import targets_of
 
 #: Agents that ask the one machine that their address is in.
@@ -159,7 +159,7 @@ def not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def addresses_stay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who is shut out of the disks only goes on with its addresses."""
     cib = config.cib
-    there = floating(cib)
+    there = address_resources(cib)
     if fences(cib) and cib.devices and all(device.type in RESERVATION_AGENTS for device in cib.devices) and there:
         yield diagnostic_at(*(one.location for told in there.values() for one in told), is_note=True,
                  message=f"{cib.devices[0].id} takes the disks from a lost node, and leaves it its power: one that only "

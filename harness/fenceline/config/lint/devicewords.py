@@ -10,7 +10,7 @@ from fenceline.config.source.fence_devices import fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.addresses import floating_anywhere
+from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.devices import BMCS, fences
 
 #: {what a device must know: how agents call it}
@@ -50,7 +50,7 @@ def less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def may_not(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device with rights that are not enough, at an address that moves, or that is taken for everybody's."""
     cib = config.cib
-    moved = floating_anywhere(config)
+    moved = floating_addresses(config)
     for device in cib.devices if fences(cib) else ():
         word = next((name for name in _WORDS["ip"] if name in device.parameters), "")
         if device.value("privlvl").lower() in ("user", "callback"):

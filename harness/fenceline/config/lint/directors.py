@@ -12,7 +12,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.keepalived import MOVES
-from fenceline.config.lint.addresses import floating_anywhere, ipv4_network
+from fenceline.config.lint.addresses import floating_addresses, ipv4_network
 from fenceline.config.lint.keepalived.vrrp_instances import Instance, instances, script_of
 
 
@@ -99,7 +99,7 @@ def void(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("virtual-server-elsewhere", "keepalived.conf(5), virtual_server: one of the addresses that move", SHOWN_BY_POWER_LOSS)
 def server_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server at an address that no director ever has."""
-    there = floating_anywhere(config)
+    there = floating_addresses(config)
     fixed = {address.name.partition("/")[0] for one in config.keepalived
              for address in one.root.inside("static_ipaddress")}
     for one in config.keepalived:

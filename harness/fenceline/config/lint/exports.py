@@ -11,7 +11,7 @@ from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import floating_anywhere, network
+from fenceline.config.lint.addresses import floating_addresses, network_24
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.storage import mounts
 
@@ -85,8 +85,8 @@ def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
 @rule("exported-to-nobody", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", SHOWN_BY_POWER_LOSS)
 def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An export for a network that is nearly called as the one where its address is."""
-    moved = [address for address in floating_anywhere(config) if network(address)]
-    there = set(map(network, moved))
+    moved = [address for address in floating_addresses(config) if network_24(address)]
+    there = set(map(network_24, moved))
     told = [(one.id, *one.parameters["clientspec"]) for one in (config.cib.resources if config.cib else ())
             if one.type == "exportfs" and "clientspec" in one.parameters]
     if config.cluster_conf is not None:
@@ -94,9 +94,9 @@ def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         told += [(one.get("name"), one.get("target"), source.at(one.line)) for one in root.walk()
                  if one.tag == "nfsclient" and one.get("target")]
     served = [one for _, spec, _ in told for one in _networks(spec)]
-    missing = {network(one) for one in moved if not any(ipaddress.IPv4Address(one) in net for net in served)}
+    missing = {network_24(one) for one in moved if not any(ipaddress.IPv4Address(one) in net for net in served)}
     for name, spec, place in told:
-        mine = network(spec.partition("/")[0]) if "/" in spec else ""
+        mine = network_24(spec.partition("/")[0]) if "/" in spec else ""
         if mine and mine not in there and (near := intended_name(mine, missing)):
             yield diagnostic_at(place, message=f"{name} is exported to {spec}, and the address is in {near}: clients there are "
                                  "refused")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import floating_anywhere
+from fenceline.config.lint.addresses import floating_addresses
 
 #: (what only this daemon's file has, a line by which it listens, what such a line has that takes IPv6, how it is said)
 _DAEMONS = (
@@ -39,7 +39,7 @@ def other_family(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("listens-by-ipv4-only", "the daemon's own manual: bind, listen, inet_protocols, interface", SHOWN_BY_POWER_LOSS)
 def by_ipv4_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address by IPv6 that moves, and a daemon that nobody reaches there."""
-    there = sorted(one for one in floating_anywhere(config) if ":" in one and not one.startswith("fe80"))
+    there = sorted(one for one in floating_addresses(config) if ":" in one and not one.startswith("fe80"))
     for marks, listens, takes, instead in _DAEMONS if there and config.cib is None else ():
         mine = [one for one in config.service_files if re.search(marks, one.source.text, re.MULTILINE)]
         told = [(source.at(number), "".join(match.groups(""))) for source, number, line in numbered_lines(mine)

@@ -10,7 +10,7 @@ from difflib import get_close_matches
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import floating_anywhere
+from fenceline.config.lint.addresses import floating_addresses
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ def virtuals(config: SourceConfig) -> Iterator[Virtual]:
 @rule("ldirectord-elsewhere", "ldirectord(8): virtual; haresources: ldirectord::FILE", SHOWN_BY_POWER_LOSS)
 def elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server at an address that no director ever has; a file that is called otherwise."""
-    there = floating_anywhere(config)
+    there = floating_addresses(config)
     for one in virtuals(config):
         address = re.sub(r":\w+$", "", one.address)
         if re.fullmatch(r"[\d.]+\.[\d.]+", address) and there and address not in there:

@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of
 from fenceline.config.convert.drbd import devices_of
-from fenceline.config.lint.addresses import floating_anywhere
+from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.storage import Mirror, mirrors, mounts
 
 #: What after-sb-* and rr-conflict may say that drops one side's writes without asking.
@@ -188,7 +188,7 @@ def old_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def stacked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An upper resource that can't follow the lower one."""
     known = [one.block.value for one in mirrors(config)]
-    there = floating_anywhere(config)
+    there = floating_addresses(config)
     for one in mirrors(config):
         for block in one.block.all("stacked-on-top-of"):
             address = block.last("address")

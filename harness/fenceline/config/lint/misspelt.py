@@ -12,7 +12,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.agent_defaults import ADVISED_TIMEOUTS_S
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.checks import DAEMONS
+from fenceline.config.lint.keepalived.health_checks import DAEMONS
 from fenceline.config.lint.devices import BMCS
 from fenceline.config.lint.needs import mount_point
 from fenceline.config.lint.paths import is_under

@@ -10,7 +10,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.cib.values import FALSE, parse_seconds
-from fenceline.config.lint.addresses import floating_anywhere
+from fenceline.config.lint.addresses import floating_addresses
 
 _DEFAULT_GRACE_S = 90.0  # how long an NFS server waits for clients to reclaim their state
 
@@ -98,7 +98,7 @@ def node_file_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 @rule("nfs-waits", "nfs.conf(5), nfsd: grace-time, host", SHOWN_BY_POWER_LOSS)
 def nfs_waits(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The NFS server has a long grace time, disables the version that clients use, or listens on the wrong address."""
-    vips = floating_anywhere(config)
+    vips = floating_addresses(config)
     for file in config.service_files:
         settings = read_ini(file).options
         value, location = settings.get(("nfsd", "grace-time"), ("", ""))

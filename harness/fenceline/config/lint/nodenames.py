@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import own_addresses
+from fenceline.config.lint.addresses import node_addresses
 
 _BY_START = "the nodes start"
 #: (pattern of a setting that must be unique for each node, consequence of a duplicate)
@@ -43,7 +43,7 @@ def nodes_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
       _BY_START)
 def name_of_another_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """/etc/hosts maps a node name to the loopback address or to the address of another node."""
-    node_names = {name for name in own_addresses(config) if re.search("[A-Za-z]", name) and ":" not in name}
+    node_names = {name for name in node_addresses(config) if re.search("[A-Za-z]", name) and ":" not in name}
     if config.cluster_conf is not None:
         node_names |= set(config.members)
     for file in config.service_files:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
-from fenceline.config.lint.bonds import ANY_ROLE, is_local, is_storage
+from fenceline.config.lint.pacemaker.constraints.dependencies import ANY_ROLE, is_node_local, is_storage
 from fenceline.config.lint.needs import dependencies
 
 
@@ -34,7 +34,7 @@ def _unit_dependencies(config: SourceConfig) -> set[tuple[str, str]]:
     pairs = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     for order in cib.constraints("rsc_order"):
         if order.get("kind", "Mandatory").lower() == "mandatory" and order.get("score", "INFINITY") != "0":
-            pairs |= {(then, first) for then, first in cib.dependencies(order) if is_local(cib, first)}
+            pairs |= {(then, first) for then, first in cib.dependencies(order) if is_node_local(cib, first)}
     return {(unit, prerequisite) for unit, prerequisite in pairs if unit != prerequisite}
 
 
@@ -120,7 +120,7 @@ def order_against_colocation(config: SourceConfig, _budget: float) -> Iterator[D
         for then, first in cib.dependencies(order):
             if first in cib.clones and then not in cib.clones:
                 continue  # clone-follows-one reports this
-            if (first, then) in colocated and (then, first) not in colocated and is_local(cib, then) and not is_local(
+            if (first, then) in colocated and (then, first) not in colocated and is_node_local(cib, then) and not is_node_local(
                     cib, first) and (first, then) not in needed and not cib.is_promotable(first) and not any(
                         re.search("clvm|dlm|lock|multipath|iscsi", member.type) for member in cib.primitives_in.get(first, ())):
                 yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: {then} starts after {first}, but {first} is colocated with {then}: the order is the wrong way round, so {first} starts without it")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import beside
+from fenceline.config.lint.addresses import colocated_units
 
 
 @cib_rule("listener-of-another", "ocf_heartbeat_oralsnr(7): sid, home, listener; Oracle Net: listener.ora", SHOWN_BY_POWER_LOSS)
@@ -16,14 +16,14 @@ def listener_of_another(config: SourceConfig, _budget: float) -> Iterator[Diagno
     cib = config.cib
     databases = [resource for resource in cib.resources if resource.type == "oracle"]
     for listener in (listener for listener in cib.resources if listener.type == "oralsnr"):
-        colocated = [database for database in databases if database.top_level_id in beside(cib, listener)]
+        colocated = [database for database in databases if database.top_level_id in colocated_units(cib, listener)]
         sids = [database.value("sid") for database in colocated]
         if colocated and listener.value("sid") not in sids:
             yield diagnostic_at(*(resource.parameters.get("sid", ("", resource.location))[1] for resource in (listener, colocated[0])),
                      message=f"{listener.id} has the SID {listener.value('sid')}, but {colocated[0].id} has {sids[0]}: its monitor checks a database that does not exist")
         for database in colocated:
             # A listener may have its own home, but both homes must move with the service, or neither.
-            mount_points = [directory for resource in cib.resources if resource.type == "Filesystem" and resource.top_level_id in beside(cib, listener)
+            mount_points = [directory for resource in cib.resources if resource.type == "Filesystem" and resource.top_level_id in colocated_units(cib, listener)
                      and (directory := f"{resource.value('directory').rstrip('/')}/") != "/"]
             home_moves = [any(f"{resource.value('home')}/".startswith(directory) for directory in mount_points)
                           for resource in (listener, database)]

@@ -17,7 +17,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.source import Source
-from fenceline.config.lint.addresses import own_addresses
+from fenceline.config.lint.addresses import node_addresses
 
 _MYSQL_SECTION = re.compile(r"mysqld?|mariadbd?|server|(mysqld|mariadb)-[\d.]+")
 _MONITOR_FAILS = "the monitor connects where nothing listens"
@@ -205,7 +205,7 @@ def page_not_there(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                      message=f"{resource.id}: {parameter} is {resource.value(parameter)}, but the server listens on {port_list}: {_MONITOR_FAILS}")
         for parameter, host, port, path in _monitored_urls(resource):
             location = resource.parameters.get(parameter, ("", resource.location))[1]
-            if host.lower() in config.known_nodes | own_addresses(config):
+            if host.lower() in config.known_nodes | node_addresses(config):
                 yield diagnostic_at(location, message=f"{resource.id}: {parameter} always points to {host}: on any other node the monitor fails")
                 continue
             if server.ports and server.has_main_file and port not in server.ports:

@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import is_true, score_or_zero
-from fenceline.config.lint.addresses import beside, network, own_addresses
+from fenceline.config.lint.addresses import colocated_units, network_24, node_addresses
 
 
 @cib_rule("partners-differ", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", SHOWN_BY_POWER_LOSS)
@@ -86,7 +86,7 @@ def probe_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     """The health probe resource of a cloud load balancer is not colocated with any service."""
     cib = config.cib
     for resource in cib.resources:
-        colocated = beside(cib, resource)
+        colocated = colocated_units(cib, resource)
         if resource.type in ("azure-lb", "gcp-ilb") and not any(other.top_level_id in colocated for other in cib.resources
                                                            if other is not resource):
             yield diagnostic_at(resource.location, message=f"{resource.id} is not colocated with anything: the load balancer sends clients to its node, wherever the service runs")
@@ -96,14 +96,14 @@ def probe_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 def address_not_led_to(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cloud network cannot route to a VIP: it has no azure-lb probe, or it is inside the VPC's address range."""
     cib = config.cib
-    probed = {unit for resource in cib.resources if resource.type == "azure-lb" for unit in beside(cib, resource)}
+    probed = {unit for resource in cib.resources if resource.type == "azure-lb" for unit in colocated_units(cib, resource)}
     if not any(resource.type == "IPaddr2" and resource.top_level_id in probed for resource in cib.resources):
         probed = set()  # probe-elsewhere reports a probe that is not with any VIP
-    node_networks = {network(address) for address in own_addresses(config)} - {""}
+    node_networks = {network_24(address) for address in node_addresses(config)} - {""}
     for resource in cib.resources:
-        if resource.type == "IPaddr2" and probed and resource.clone is None and not beside(cib, resource) & probed:
+        if resource.type == "IPaddr2" and probed and resource.clone is None and not colocated_units(cib, resource) & probed:
             yield diagnostic_at(resource.location, message=f"no azure-lb is colocated with {resource.id}, unlike the other VIP: the load balancer does not know which node has it")
-        elif resource.type == "aws-vpc-move-ip" and network(resource.value("ip")) in node_networks:
+        elif resource.type == "aws-vpc-move-ip" and network_24(resource.value("ip")) in node_networks:
             yield diagnostic_at(resource.parameters["ip"][1], message=f"{resource.id}: {resource.value('ip')} is in the network of a node, so no route can point to it. Use an address outside the VPC's range")
 
 

@@ -13,7 +13,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.lint.addresses import DATABASES, beside, floating, listens_on
+from fenceline.config.lint.addresses import DATABASES, colocated_units as beside, address_resources, listen_addresses as listens_on
 from fenceline.config.lint.needs import HELPER_AGENTS, mount_point, dependencies, is_constrained_to
 
 #: {agent: the parameter that names its data directory}
@@ -150,7 +150,7 @@ def pages_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 @cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
 def listens_at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application keeps its files on the disk of one service, but listens on the VIP of another."""
-    cib, vips = config.cib, floating(config.cib)
+    cib, vips = config.cib, address_resources(config.cib)
     mounts = [resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1]
     reported_files = {location.rpartition(":")[0] for rule in (pages_elsewhere, not_on_its_disk) for diagnostic in rule(config, _budget)
                for location in diagnostic.locations}

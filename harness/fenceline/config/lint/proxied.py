@@ -11,7 +11,7 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import beside, own_addresses
+from fenceline.config.lint.addresses import colocated_units, node_addresses
 from fenceline.config.lint.needs import HELPER_AGENTS
 
 #: Where a proxy asks on its own node.
@@ -38,9 +38,9 @@ def _behind(config: SourceConfig) -> list[Primitive]:
 @cib_rule("proxied-to-one-node", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS)
 def to_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that asks one node for what moves with it."""
-    own, behind = own_addresses(config), _behind(config)
+    own, behind = node_addresses(config), _behind(config)
     proxies = [one for one in config.cib.resources if _PROXIES.fullmatch(one.type.removesuffix(".service"))]
-    moves = {unit for one in proxies if one.clone is None for unit in beside(config.cib, one)}
+    moves = {unit for one in proxies if one.clone is None for unit in colocated_units(config.cib, one)}
     asked = [(match[1], source.at(number)) for source, number, line in numbered_lines(config.service_files)
              if line.lstrip()[:1] not in ("#", ";") and (match := _AWAY.match(line)) and match[1] in own]
     if len({address for address, _ in asked}) == 1 and behind and all(one.top_level_id in moves for one in behind):

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.lint.addresses import floating_anywhere, own_addresses
-from fenceline.config.lint.checks import ADDRESS
+from fenceline.config.lint.addresses import floating_addresses, node_addresses
+from fenceline.config.lint.keepalived.health_checks import ADDRESS
 
 _MAN = "corosync-qdevice(8)"
 #: {a word: what may be said of it}
@@ -63,7 +63,7 @@ def uneven(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Commands that are never run, that always fail or never, or that are not waited for."""
     corosync = config.corosync
-    moved, own = floating_anywhere(config), own_addresses(config)
+    moved, own = floating_addresses(config), node_addresses(config)
     for device, block in ((one, inner) for one in _devices(config) for inner in one.all("heuristics")):
         mode = _told(block, "mode")
         commands = [one for one in block.body or () if one.name.startswith("exec_")]

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import is_true
-from fenceline.config.lint.addresses import floating, network, own_addresses
+from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.storage import mounted_folders
 
@@ -106,8 +106,8 @@ def _upstream(line: str) -> dict[str, str]:
 @cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", SHOWN_BY_POWER_LOSS)
 def follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica that asks one node, not the address that is where the promoted one is, or that can't follow at all."""
-    databases, there = replicated(config), floating(config.cib)
-    own = own_addresses(config)
+    databases, there = replicated(config), address_resources(config.cib)
+    own = node_addresses(config)
     off = {"wal_level": ("minimal",), "hot_standby": ("off", "false", "no", "0"), "max_wal_senders": ("0",)}
     for file in config.service_files if databases else ():
         text = file.source.text
@@ -115,7 +115,7 @@ def follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
         for number, line in enumerate(text.splitlines(), 1):
             told, place = _upstream(line), file.source.at(number)
             host = told.get("host", "")
-            if host and there and host not in there and (host in own or network(host) in map(network, there)):
+            if host and there and host not in there and (host in own or network_24(host) in map(network_24, there)):
                 whose = "one node's own address" if host in own else "an address that nothing brings"
                 yield diagnostic_at(place, message=f"the replica follows {host}, {whose}: when another one is promoted, it follows "
                                      f"nobody; {' or '.join(there)} moves along")

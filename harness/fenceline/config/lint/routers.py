@@ -11,7 +11,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.keepalived import MOVES
-from fenceline.config.lint.addresses import floating_anywhere, ipv4_network, network, own_addresses
+from fenceline.config.lint.addresses import floating_addresses, ipv4_network, network_24, node_addresses
 from fenceline.config.lint.keepalived.vrrp_instances import instances
 
 #: What only a router has.
@@ -55,14 +55,14 @@ def not_copied(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("route-leads-nowhere", "keepalived.conf(5): virtual_routes; ip-route(8): via", SHOWN_BY_POWER_LOSS)
 def nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way out by who is in none of the director's networks, or by the cluster itself."""
-    moved = floating_anywhere(config)
+    moved = floating_addresses(config)
     for one in config.keepalived:
         masked = [net for block in one.root.all("vrrp_instance") for address in block.inside(*MOVES)
                   if "/" in address.name and (net := ipv4_network(address.name)) and net.prefixlen < 32]
         for told in (told for block in one.root.all("vrrp_instance") for told in block.inside("virtual_routes")):
             via = told.words[told.words.index("via") + 1:][:1] if "via" in told.words else ()
             for address in via if ipv4_network("".join(via)) else ():
-                near = [net for net in masked if network(str(net.network_address)) == network(address)]
+                near = [net for net in masked if network_24(str(net.network_address)) == network_24(address)]
                 if address in moved:
                     yield diagnostic_at(one.at(told), message=f"{' '.join(told.words)}: {address} is the cluster's own address: "
                                                 "nothing gets out by it")
@@ -100,13 +100,13 @@ def go_past(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     reals = {real.words[1] for one in config.keepalived for server in one.root.all("virtual_server")
              if (kind := server.last("lb_kind", "lvs_method")) and kind.value.upper() == "NAT"
              for real in server.all("real_server") if len(real.words) > 1}
-    inside = {one for one in floating_anywhere(config) if network(one) in set(map(network, reals))}
+    inside = {one for one in floating_addresses(config) if network_24(one) in set(map(network_24, reals))}
     for file in config.service_files if reals and inside else ():
         text = file.source.text
         address = re.search(r"^\s*(?:IPADDR\d*\s*=|address\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         way = re.search(r"^\s*(?:GATEWAY\s*=|gateway\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         if address and way and address[1] in reals and way[1] not in inside:
-            whose = "one director's own address" if way[1] in own_addresses(config) else "not the one that moves"
+            whose = "one director's own address" if way[1] in node_addresses(config) else "not the one that moves"
             yield diagnostic_at(file.source.at(file.source.line_of(way.start(1))),
                      message=f"the real server {address[1]} answers by {way[1]}, {whose} ({', '.join(sorted(inside))}): "
                           "after a failover no client gets its answers")

@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import IniFile, read_ini
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.names import is_address
-from fenceline.config.lint.addresses import floating_anywhere, own_addresses
+from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.paths import is_under
 
 _MAN = "ctdb(7), ctdb.conf(5)"
@@ -78,14 +78,14 @@ def not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("samba-shut-in", "smb.conf(5): interfaces, bind interfaces only", SHOWN_BY_POWER_LOSS)
 def shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba that listens on the addresses of one node, and not on the one that moves."""
-    there = floating_anywhere(config)
+    there = floating_addresses(config)
     for one in _of_samba(config) if there else ():
         told, place = one.options.get(("global", "interfaces"), ("", ""))
         only, _ = one.options.get(("global", "bind interfaces only"), ("no", ""))
         entries = re.split(r"[,\s]+", told)
         if only.lower() not in ("yes", "true", "1") or not all(re.match(r"lo$|\d+\.", its) for its in entries):
             continue  # the name of a card: all that is on it
-        own = {its.partition("/")[0] for its in entries} & own_addresses(config)
+        own = {its.partition("/")[0] for its in entries} & node_addresses(config)
         if own or not any(_is_in(address, its) for address in there for its in entries):
             yield diagnostic_at(place, message=f"Samba listens on {told} alone, and not on {', '.join(sorted(there))}, which moves: "
                                  "after a failover nobody reaches it")
@@ -130,7 +130,7 @@ def lock(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("ctdb-nodes", f"{_MAN}: nodes, the private address of each node, the same on all", SHOWN_BY_POWER_LOSS)
 def nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that CTDB looks for at another address, or not at all."""
-    own = own_addresses(config)
+    own = node_addresses(config)
     for lines in _lists(config, _ADDRESS):
         seen: dict[str, str] = {}
         strange = [(text, place) for text, place in lines if text not in own]
@@ -148,7 +148,7 @@ def nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("ctdb-addresses", f"{_MAN}: public addresses are on no card before CTDB brings them", SHOWN_BY_POWER_LOSS)
 def public(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Addresses for clients that a node has itself, that the cluster moves too, or that are in no network of theirs."""
-    own, moved = own_addresses(config), floating_anywhere(config)
+    own, moved = node_addresses(config), floating_addresses(config)
     for lines in _lists(config, _PUBLIC):
         told = [(*_PUBLIC.fullmatch(text).groups(), place) for text, place in lines]
         told = [one for one in told if is_address(one[0]) and int(one[1]) <= 32]

@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.source.placement import allowed_nodes, is_leftover, nothing_may_run
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.bonds import is_storage
+from fenceline.config.lint.pacemaker.constraints.dependencies import is_storage
 from fenceline.config.lint.storage import mirrors
 
 #: File systems of one machine alone.

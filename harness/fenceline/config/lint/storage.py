@@ -13,7 +13,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.drbd import devices_of
-from fenceline.config.lint.addresses import floating_anywhere
+from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.haresources import misspelt
 
 
@@ -285,7 +285,7 @@ def options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("mounted-from-itself", "nfs(5); the kernel's NFS server: a mount from its own node may never end", SHOWN_BY_POWER_LOSS)
 def from_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node that mounts what it, or who takes its place, exports."""
-    there = floating_anywhere(config)
+    there = floating_addresses(config)
     told = [(place, device) for device, _, place in mounts(config)]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf

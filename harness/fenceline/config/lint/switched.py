@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import floating_anywhere, own_addresses
+from fenceline.config.lint.addresses import floating_addresses, node_addresses
 
 #: Whom a replica is to follow.
 _FOLLOWS = re.compile(r"\b(?:replicaof|slaveof|(?:master|source)_host\s*=|primary_conninfo\b.*\bhost=)"
@@ -29,7 +29,7 @@ def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes that are both told to follow the same one, which is one of them."""
     # a pair that is switched has nobody else to follow
     switched = any(_PROMOTES.search(one.source.text) for one in config.service_files)
-    moved, own = floating_anywhere(config), own_addresses(config)
+    moved, own = floating_addresses(config), node_addresses(config)
     told: dict[str, dict[str, str]] = {}
     for one in (one for one in config.service_files if one.node):
         for source, number, line in numbered_lines([one]):

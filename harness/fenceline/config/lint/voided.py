@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.custom_agents import minimum_timeout_s
 from fenceline.config.formats.cib.values import is_true, parse_seconds
-from fenceline.config.lint.addresses import floating_anywhere, own_addresses
+from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.storage import mirrors
 
 _OFF = "0|no|false|off"
@@ -155,7 +155,7 @@ def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @cib_rule("route-by-itself", "ocf_heartbeat_Route(7): gateway", SHOWN_BY_POWER_LOSS)
 def route(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A way out that leads to the cluster itself."""
-    own = own_addresses(config) | floating_anywhere(config)
+    own = node_addresses(config) | floating_addresses(config)
     for one in config.cib.resources:
         if one.type == "Route" and one.value("gateway") in own:
             yield diagnostic_at(one.parameters["gateway"][1], message=f"{one.id}: the gateway {one.value('gateway')} is the "

@@ -12,7 +12,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.source import Source
-from fenceline.config.lint.addresses import floating_anywhere, own_addresses
+from fenceline.config.lint.addresses import floating_addresses, node_addresses
 
 _SHORTEST = 200  # ms: a time for clients and servers below it is one in seconds that lacks its unit
 NO_HTTP = {"3306": "MySQL", "5432": "PostgreSQL", "6379": "Redis", "5672": "RabbitMQ", "25": "SMTP", "389": "LDAP",
@@ -25,7 +25,7 @@ _SECTIONS = frozenset({"global", "defaults", "frontend", "backend", "listen", "p
 def not_ready(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy that runs on both nodes, and can't start where the address is not. Only who sees the nodes' sysctl
     knows."""
-    there = floating_anywhere(config)
+    there = floating_addresses(config)
     def moves(server: str) -> bool:
         started = [word for one in config.haresources for _, words in one.lines for word in words[1:]]
         return any(re.search(server, word) for word in started) or (config.cib is not None and any(
@@ -218,7 +218,7 @@ def peers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("proxy-asks-itself", "HAProxy, Configuration Manual: bind, server", SHOWN_BY_POWER_LOSS)
 def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A server that is the proxy's own address, and one that only its own node may ask."""
-    there, own = floating_anywhere(config), own_addresses(config)
+    there, own = floating_addresses(config), node_addresses(config)
     members = {short_name(name) for name in config.members}
     for file in sections(config):
         binds = {(one.name, address): place for one in file for place, words in one.all("bind")
