@@ -13,7 +13,7 @@ from tests.test_imports import MODULES, ROOT
 _ASKS = re.compile(r"\btime\.(monotonic|monotonic_ns|sleep|time|time_ns|perf_counter)\b|\bEvent\(\)\.wait\(")
 #: Who may, and why. Only ever shorter.
 ALLOWED = {
-    "harness/fenceline/config/adopt/standins.py": "scripts that are put into a guest",
+    "harness/fenceline/config/adopt/stubs.py": "scripts that are put into a guest",
     "harness/fenceline/core/clock.py": "it is the host's clock",
     "harness/fenceline/guest/agent.py": "runs in a guest",
     "harness/fenceline/daemons/virtual_machine/watch.py": "runs in a guest",

@@ -180,7 +180,7 @@ def test_an_importer_from_outside_is_a_module_and_an_entry_point(tmp_path):
 
 #: Who may name a kind of storage, and why. Only ever shorter.
 STORAGE_ALLOWED = {
-    "harness/fenceline/config/adopt/feature.py": "an adopted cluster is asked for what its DRBD must survive",
+    "harness/fenceline/config/adopt/acceptance_feature.py": "an adopted cluster is asked for what its DRBD must survive",
     "harness/fenceline/faults/disk.py": "faults of the disk behind a LUN",
     "harness/fenceline/faults/drbd.py": "faults of DRBD",
     "harness/fenceline/faults/nfs.py": "faults of the NFS server",

@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Iterator
 
 from fenceline.config.source.input_files import classify_sources
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source, read_source
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN

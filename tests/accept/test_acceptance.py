@@ -11,7 +11,7 @@ import pytest
 from fenceline.cli import main
 from fenceline.config.adopt import acceptance
 from fenceline.config.source.input_files import classify_sources
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import judgement_to_json
@@ -48,7 +48,7 @@ def run_folder(base, scenario, events=None):
 def test_the_report_has_the_verdict_the_table_what_broke_and_who_is_to_blame(project):
     base = project / "reports" / "a"
     run_folder(base, "The node that serves loses its power")
-    found = acceptance.write_report(project, base, wanted=1)
+    found = acceptance.write_report(project, base, expected=1)
     page = found.page.read_text()
     assert found.sentence in page.replace("&#39;", "'")
     assert "pacemaker" in page and "2.1.5" in page
@@ -63,7 +63,7 @@ def test_an_outage_that_is_expected_is_told_as_that(project):
     log = sample.heartbeat_cut()
     expect = Event(log[0].t_ns + 1, "scenario", None, "expect", {"outage": "web", "why": "no node has power"})
     run_folder(base, "All nodes lose their power", [log[0], expect, *log[1:]])
-    assert ", as expected" in acceptance.write_report(project, base, wanted=1).page.read_text()
+    assert ", as expected" in acceptance.write_report(project, base, expected=1).page.read_text()
 
 
 def test_the_clusters_end_with_whoever_ends_the_acceptance(project, tmp_path):
@@ -113,10 +113,10 @@ def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
     assert "there is no adoption.json" in capsys.readouterr().err
     (tmp_path / "adoption.json").write_text("{")
     with pytest.raises(FencelineError, match="adopt the cluster again"):
-        acceptance.read_told(tmp_path)
+        acceptance.read_adoption(tmp_path)
     (tmp_path / "adoption.json").write_text("{}")
     with pytest.raises(FencelineError, match="it says nothing of budget"):
-        acceptance.read_told(tmp_path)
+        acceptance.read_adoption(tmp_path)
 
 
 @pytest.mark.parametrize(("words", "side_by_side"), [
@@ -126,7 +126,7 @@ def test_worlds_run_side_by_side_one_a_cpu(project, monkeypatch, words, side_by_
     asked = []
     monkeypatch.chdir(project)
     monkeypatch.setattr("os.sched_getaffinity", lambda pid: {0, 1, 5})
-    monkeypatch.setattr(acceptance, "run", lambda project, folder, options: asked.extend(options))
+    monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: asked.extend(options))
     assert main(["accept", *words]) == 2
     assert asked[2:] == side_by_side
 
@@ -155,7 +155,7 @@ def test_what_was_judged_is_what_the_report_says(project):
     folder = run_folder(base, "The node that serves hangs")
     from fenceline.judge import judge_folder
     verdict = json.loads(judgement_to_json(judge_folder(folder)))["verdict"]
-    page = acceptance.write_report(project, base, wanted=1).page.read_text()
+    page = acceptance.write_report(project, base, expected=1).page.read_text()
     assert f"<td>{verdict}</td>" in page
 
 

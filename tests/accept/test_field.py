@@ -9,7 +9,7 @@ import yaml
 
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.source.tool_readers import verification_errors
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source, read_source
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import Secrets
@@ -48,7 +48,7 @@ def test_what_a_cluster_hides_is_found_and_nothing_else_and_what_it_says_is_kept
         assert [word for word in expected["refused"] if word not in text] == []
         return
     made = project(FIELD / name)
-    told = [list(one.places) for one in made.findings if not one.is_note]
+    told = [list(one.locations) for one in made.findings if not one.is_note]
     assert len(told) == len(expected["findings"]), told
     for places in expected["findings"]:
         assert any(set(places) <= set(one) for one in told), (places, told)

@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.cli import main
 from fenceline.config.source.input_files import read_input_files, classify_sources
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError

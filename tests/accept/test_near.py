@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 
 from fenceline.config.source.input_files import classify_sources
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, read
 from tests.accept.test_findings import THREE, changed, found

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from fenceline.config.source.input_files import read_input_files, classify_sources
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError

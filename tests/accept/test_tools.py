@@ -9,7 +9,7 @@ from fenceline.config.lint.diagnostic import run_rules
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.source.source_config import read_source_config
 from fenceline.config.source.tool_readers import read_with_crmsh, verification_errors
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.source.tools import Tools, ToolsError, find_tools
 from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.convert.draft import Draft

@@ -21,7 +21,7 @@ from fenceline.cli import main, make_parser
 from fenceline.config.source import tools
 from fenceline.config.adopt.acceptance import write_report
 from fenceline.config.source.input_files import read_input_files, classify_sources
-from fenceline.config.adopt.project import make_project
+from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.shell import interpreter
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
@@ -263,7 +263,7 @@ def recurse():
     (lambda: re.match("(a+)+$", "a" * 60 + "b"), "CPU time")])
 def test_a_multiplier_that_no_reader_limits_is_stopped(work, message, monkeypatch):
     monkeypatch.setattr("fenceline.config.formats.limits._MAX_CPU_S", 0.3)
-    monkeypatch.setattr("fenceline.config.adopt.project.make_project", lambda *_: work())
+    monkeypatch.setattr("fenceline.config.adopt.project_builder.make_project", lambda *_: work())
     with pytest.raises(FencelineError, match=f"in: .*{message}"):
         arguments = PARSER.parse_args(["adopt", write_input(Path("in"), {"crm.txt": CRM})])
         arguments.run(arguments)

@@ -40,7 +40,7 @@ def page(request, tmp_path):
     adopted = request.getfixturevalue("project")
     base = adopted / "reports" / "a"
     run_folder(base, "The node that serves loses its power")
-    return acceptance.write_report(adopted, base, wanted=1).page
+    return acceptance.write_report(adopted, base, expected=1).page
 
 
 def opened(path, profile, *options):

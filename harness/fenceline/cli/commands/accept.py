@@ -1,4 +1,4 @@
-"""``adopt`` and ``accept``."""
+"""The commands ``adopt`` and ``accept``."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from fenceline.core.errors import FencelineError
 
 
 def adopt(args: argparse.Namespace) -> int:
-    """Makes a project of the cluster that ``args.files`` are of, and tells what can be seen in its text.
+    """Create a project from the cluster configuration in ``args.files``, and print its diagnostics.
 
     Raises:
-        FencelineError: the files are no whole cluster, or something is in the way; nothing was written then.
+        FencelineError: If the configuration is incomplete, or a file already exists. Nothing is written in that case.
     """
     from fenceline.config.source.input_files import read_input_files, unread_messages
-    from fenceline.config.adopt.project import make_project
+    from fenceline.config.adopt.project_builder import make_project
     from fenceline.config.source.tools import find_tools
     from fenceline.config.formats.limits import resource_limits
     from fenceline.core.masking import mask, masked_errors, one_line
@@ -29,17 +29,16 @@ def adopt(args: argparse.Namespace) -> int:
     folder = Path(args.into) if args.into else _default_folder(project.topology.name)
     project.write(folder)
     lines = unread_messages(file.source for file in files)
-    for one in project.findings:
-        lines += [f"{one.location}: {'' if not one.is_note else 'worth knowing: '}{one.message}",
-                  f"    {one.rule}; {one.reference}; shown by: {one.shown_by}"]
-    lines += [f"{place}: {words}" for place, words in project.refused]
-    mistakes = sum(not one.is_note for one in project.findings)
-    stood_in, left_out = (len(project.fates.all(kind)) for kind in ("stood in", "left out"))
-    lines += [f"{mistakes or 'no'} finding{'s' * (mistakes != 1)}; {stood_in} stood in for, {left_out} left out, "
-              f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
+    for diagnostic in project.findings:
+        lines += [f"{diagnostic.location}: {'note: ' if diagnostic.is_note else ''}{diagnostic.message}",
+                  f"    {diagnostic.rule}; {diagnostic.reference}; shown by: {diagnostic.shown_by}"]
+    lines += [f"{location}: {message}" for location, message in project.refused]
+    problems = sum(not diagnostic.is_note for diagnostic in project.findings)
+    replaced, left_out = (len(project.fates.all(kind)) for kind in ("stood in", "left out"))
+    lines += [f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, {len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
               f"failover budget: {project.budget.explanation()}"]
     print(mask("\n".join(map(one_line, lines))))
-    say(f"next:\n  cd {folder}\n  fenceline accept          # the report; or: pytest features/")
+    say(f"next:\n  cd {folder}\n  fenceline accept          # writes the report; or: pytest features/")
     return 0
 
 
@@ -51,36 +50,37 @@ def _default_folder(name: str) -> Path:
     """
     folder = Path(name)
     if folder.is_symlink() or folder.is_file() or (folder.is_dir() and any(folder.iterdir())):
-        raise FencelineError(f"something is in the way in {folder}; nothing was written. Name a folder of its own: "
-                             "--into DIR")
+        raise FencelineError(f"{folder} already exists; nothing was written. Choose another folder with --into DIR")
     return folder
 
 
 def accept(args: argparse.Namespace) -> int:
-    """Runs the scenarios of the adopted project here, and writes the report. Returns 0 where everything was survived
-    and nothing is to be seen in the text, 1 where not, 2 where that was not decided.
+    """Run the scenarios of the adopted project in the current folder, and write the report.
+
+    Returns:
+        0 if every scenario passed and the configuration has no problems, 1 if not, 2 if that was not decided.
 
     Raises:
-        FencelineError: this is no adopted project.
+        FencelineError: If the current folder is not an adopted project.
     """
-    from fenceline.config.adopt.acceptance import new_folder, read_told, run, write_pdf, write_report
+    from fenceline.config.adopt.acceptance import create_report_folder, read_adoption, run_scenarios, write_pdf, write_report
     from fenceline.machines.drivers import needs_network
 
     project = Path.cwd()
-    read_told(project)
+    read_adoption(project)
     if args.runs:
         folder = Path(args.runs)
     else:
-        folder = new_folder(project)
-        # so many scenarios on one cluster: in virtual time, too, it is made whole again rather than anew
+        folder = create_report_folder(project)
+        # All scenarios use one topology, so recovering the cluster is faster than rebuilding it, even in virtual time.
         options = ["--fenceline-reuse", *([f"--fenceline-driver={args.driver}"] if args.driver else [])]
-        # no figure of virtual time depends on what else the host does, and a world takes one CPU
+        # Results in virtual time do not depend on the host's load, and each simulation uses one CPU.
         jobs = args.jobs or (1 if needs_network(args.driver) else len(os.sched_getaffinity(0)))
         options += ["-n", str(jobs), "--dist=worksteal"] if jobs > 1 else []
-        run(project, folder, [*options, *(["-k", args.only] if args.only else [])])
-    found = write_report(project, folder)
-    print(found.sentence)
-    print(found.page)
+        run_scenarios(project, folder, [*options, *(["-k", args.only] if args.only else [])])
+    acceptance = write_report(project, folder)
+    print(acceptance.sentence)
+    print(acceptance.page)
     if args.pdf:
-        print(write_pdf(found.page))
-    return 0 if found.accepted else 1 if found.is_decided else 2
+        print(write_pdf(acceptance.page))
+    return 0 if acceptance.accepted else 1 if acceptance.is_decided else 2

@@ -1,1 +1,1 @@
-"""Other people's clusters: their configuration adopted as it is, what can be seen in its text, and its acceptance."""
+"""``fenceline adopt``: a project that runs an existing cluster's configuration unchanged, with an acceptance suite."""

@@ -1,4 +1,4 @@
-"""``fenceline accept``: an adopted project's scenarios by way of pytest, and the report of their runs."""
+"""``fenceline accept``: running an adopted project's scenarios with pytest, and writing the report."""
 
 from __future__ import annotations
 
@@ -17,16 +17,22 @@ from fenceline.core.paths import confined, replace_file
 from fenceline.model.verdict import Verdict
 from fenceline.report.acceptance import Row, acceptance_page, read_row, sentence
 
-TOLD, FEATURE, PAGE = "adoption.json", "features/acceptance.feature", "report.html"
+ADOPTION_JSON, FEATURE, PAGE = "adoption.json", "features/acceptance.feature", "report.html"
 _RUNS = "runs"
 _BROWSERS = ("chromium", "chromium-browser", "google-chrome")
-_PRINTED_WITHIN = 120.0  # s
+_PRINT_TIMEOUT_S = 120.0
 
 
 @dataclass(frozen=True, slots=True)
 class Acceptance:
-    """``page`` is the report; ``sentence`` its verdict; ``accepted`` whether everything was survived and nothing
-    found."""
+    """The result of an acceptance run.
+
+    Attributes:
+        page: The HTML report.
+        summary: The verdict, as one sentence.
+        accepted: Whether every scenario passed and the lint rules found no problem.
+        is_decided: Whether a scenario failed, or every scenario passed.
+    """
 
     page: Path
     sentence: str
@@ -34,51 +40,52 @@ class Acceptance:
     is_decided: bool
 
 
-def read_told(project: Path) -> dict[str, Any]:
-    """What the adoption told.
+def read_adoption(project: Path) -> dict[str, Any]:
+    """Return the contents of the project's adoption.json.
 
     Raises:
-        FencelineError: ``project`` is no adopted project.
+        FencelineError: If ``project`` is not an adopted project.
     """
-    path = confined(project, TOLD)
+    path = confined(project, ADOPTION_JSON)
     try:
-        told = json.loads(path.read_text(encoding="utf-8"))
+        adoption = json.loads(path.read_text(encoding="utf-8"))
     except FileNotFoundError:
-        raise FencelineError(f"there is no {TOLD} in {project}: `fenceline adopt FILES...` makes a project, and "
-                             "`accept` is run in it") from None
+        raise FencelineError(f"there is no {ADOPTION_JSON} in {project}: create a project with `fenceline adopt FILES...`, and run `accept` in its folder") from None
     except (OSError, ValueError, RecursionError) as error:
         raise FencelineError(f"{path}: {error}: adopt the cluster again") from error
     missing = {"topology", "findings", "shows", "fates", "budget", "budget_shown", "questions"} - (
-        told.keys() if isinstance(told, dict) else set())
+        adoption.keys() if isinstance(adoption, dict) else set())
     if missing:
-        raise FencelineError(f"{path}: it says nothing of {', '.join(sorted(missing))}: adopt the cluster again")
-    return told
+        raise FencelineError(f"{path} lacks the keys {', '.join(sorted(missing))}: adopt the cluster again")
+    return adoption
 
 
-def new_folder(project: Path) -> Path:
-    """Where the runs and the report of an acceptance go."""
+def create_report_folder(project: Path) -> Path:
+    """Create and return the folder for the runs and the report of one acceptance run."""
     folder = confined(project, f"reports/acceptance-{datetime.now(UTC).strftime('%Y%m%dT%H%M%S')}")
     folder.mkdir(parents=True, exist_ok=True)
     return folder
 
 
-def run(project: Path, folder: Path, options: Sequence[str]) -> int:
-    """Runs the project's scenarios into ``folder`` by way of pytest, with its further ``options``; returns its exit
-    status: that of scenarios that were not survived, too.
+def run_scenarios(project: Path, folder: Path, options: Sequence[str]) -> int:
+    """Run the project's scenarios with pytest and its extra ``options``, and save the runs in ``folder``.
+
+    Returns:
+        pytest's exit status.
 
     Raises:
-        FencelineError: there is no feature to run.
+        FencelineError: If the project has no feature file.
     """
     if not confined(project, FEATURE).is_file():
         raise FencelineError(f"there is no {FEATURE} in {project}")
-    # whoever ends us means the clusters, too
+    # If this process is killed, pytest and its clusters must stop too.
     command = ["setpriv", "--pdeathsig", "TERM", sys.executable, "-m", "pytest", FEATURE, "--fenceline-runs-dir",
                str((folder / _RUNS).absolute()), *options]
     return subprocess.run(command, cwd=project, check=False).returncode
 
 
-def planned(project: Path) -> int:
-    """How many scenarios the project has."""
+def count_scenarios(project: Path) -> int:
+    """Return the number of scenarios in the project."""
     try:
         text = confined(project, FEATURE).read_text(encoding="utf-8")
     except OSError:
@@ -86,55 +93,55 @@ def planned(project: Path) -> int:
     return sum(line.strip().startswith("Scenario:") for line in text.splitlines())
 
 
-def write_report(project: Path, folder: Path, wanted: int | None = None) -> Acceptance:
-    """Writes the report of the runs in ``folder``. ``wanted``: so many scenarios were to be run, of all if absent.
+def write_report(project: Path, folder: Path, expected: int | None = None) -> Acceptance:
+    """Write the report for the runs in ``folder``. ``expected`` is the number of scenarios to be run; the default is
+    all.
 
     Raises:
-        FencelineError: the project is no adopted one.
+        FencelineError: If ``project`` is not an adopted project.
     """
-    told = read_told(project)
-    rows = _rows(folder, told)
-    count = planned(project) if wanted is None else wanted
+    adoption = read_adoption(project)
+    rows = _read_rows(folder, adoption)
+    count = count_scenarios(project) if expected is None else expected
     folder.mkdir(parents=True, exist_ok=True)
-    page = replace_file(folder / PAGE, acceptance_page(told, rows, count, folder))
-    mistakes = sum(not one["remark"] for one in told["findings"])
+    page = replace_file(folder / PAGE, acceptance_page(adoption, rows, count, folder))
+    problems = sum(not diagnostic["remark"] for diagnostic in adoption["findings"])
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
-    return Acceptance(page, sentence(told["topology"], rows, count, mistakes, told["budget"]),
-                      decided and not mistakes and all(row.verdict is Verdict.PASS for row in rows),
+    return Acceptance(page, sentence(adoption["topology"], rows, count, problems, adoption["budget"]),
+                      decided and not problems and all(row.verdict is Verdict.PASS for row in rows),
                       decided or any(row.verdict is Verdict.FAIL for row in rows))
 
 
 def write_pdf(page: Path) -> Path:
-    """The report as a PDF beside it, printed by Chromium.
+    """Print the report to a PDF file next to it, using Chromium.
 
     Raises:
-        FencelineError: there is no Chromium, or it did not print.
+        FencelineError: If Chromium is not installed, or fails.
     """
-    browser = next((found for name in _BROWSERS if (found := shutil.which(name))), None)
+    browser = next((path for name in _BROWSERS if (path := shutil.which(name))), None)
     if browser is None:
-        raise FencelineError(f"there is no Chromium ({', '.join(_BROWSERS)}) that could print {page} as a PDF: print "
-                             "it from any browser")
+        raise FencelineError(f"no Chromium ({', '.join(_BROWSERS)}) is installed to print {page} as a PDF: print it from any browser")
     target = page.with_suffix(".pdf")
     target.unlink(missing_ok=True)  # Chromium would write through a symbolic link
     try:
-        done = subprocess.run([browser, "--headless", "--no-sandbox", "--disable-gpu", "--no-pdf-header-footer",
+        result = subprocess.run([browser, "--headless", "--no-sandbox", "--disable-gpu", "--no-pdf-header-footer",
                                f"--print-to-pdf={target.absolute()}", page.absolute().as_uri()], capture_output=True,
-                              text=True, check=False, timeout=_PRINTED_WITHIN)
+                              text=True, check=False, timeout=_PRINT_TIMEOUT_S)
     except subprocess.TimeoutExpired as error:
-        raise FencelineError(f"{browser} did not print {page} within {_PRINTED_WITHIN:g} s") from error
-    if done.returncode or not target.is_file():
-        raise FencelineError(f"{browser} did not print {page}", done.stderr[-500:])
+        raise FencelineError(f"{browser} did not print {page} within {_PRINT_TIMEOUT_S:g} s") from error
+    if result.returncode or not target.is_file():
+        raise FencelineError(f"{browser} did not print {page}", result.stderr[-500:])
     return target
 
 
-def _rows(folder: Path, told: dict[str, Any]) -> list[Row]:
+def _read_rows(folder: Path, adoption: dict[str, Any]) -> list[Row]:
     runs = confined(folder, _RUNS) if (folder / _RUNS).is_dir() else folder
-    found: dict[str, Row] = {}
+    rows: dict[str, Row] = {}
     for path in sorted(runs.iterdir()) if runs.is_dir() else ():
         if not (path / "events.jsonl").is_file():
             continue
         confined(runs, f"{path.name}/run.json")
-        row = read_row(path, told["shows"])
+        row = read_row(path, adoption["shows"])
         if row is not None:
-            found[row.scenario] = row  # the last run of a scenario counts
-    return list(found.values())
+            rows[row.scenario] = row  # The last run of a scenario counts.
+    return list(rows.values())

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fenceline.config.source.cib_view import Cib
-from fenceline.config.adopt.fate import Fates
+from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.cib.builder import CibBuilder, Word, add_element, add_operation, add_pairs
 from fenceline.config.formats.cib.values import parse_seconds, format_pair
@@ -39,7 +39,7 @@ _SAID = {
 _NO_BEARING = ("logging", "logging_daemon", "fence", "clusternodes", "fencedevices", "failoverdomains", "resources")
 
 
-def on_pacemaker(config: SourceConfig, fates: Fates) -> SourceConfig:
+def on_pacemaker(config: SourceConfig, fates: Dispositions) -> SourceConfig:
     """``original`` with the CIB and the corosync.conf that say the same as its cluster.conf."""
     source, root = config.cluster_conf
     made = CibBuilder()

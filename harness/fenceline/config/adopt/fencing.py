@@ -1,5 +1,4 @@
-"""The fencing of a cluster whose CIB was handed over, as the topology says it: who is made safe by what, and how long
-that takes."""
+"""The ``fencing`` section of an adopted CIB's topology: the method and its timing."""
 
 from __future__ import annotations
 
@@ -8,19 +7,19 @@ from typing import Any
 
 from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
 from fenceline.config.source.cib_view import Cib
-from fenceline.config.adopt.fate import Fates
+from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVATION_AGENTS, fencing_delays_s, is_sbd, msgwait_s
-from fenceline.config.adopt.layout import Layout
+from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.adopt.outlets import Outlets
+from fenceline.config.adopt.pdus import Pdus
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
 
 def uses_sbd(cib: Cib) -> bool:
-    """Whether SBD makes a node safe, by its disks or by the watchdog alone."""
-    return any(is_sbd(one) for one in cib.devices) or _is_diskless(cib)
+    """Return whether the cluster fences with SBD, either with disks or with the watchdog alone."""
+    return any(is_sbd(device) for device in cib.devices) or _is_diskless(cib)
 
 
 def _is_diskless(cib: Cib) -> bool:
@@ -28,17 +27,22 @@ def _is_diskless(cib: Cib) -> bool:
 
 
 class Fencing:
-    """``raw`` is the part of the topology; ``by_keys`` the disks that a lost node is shut out of by their reservations,
-    as members have them: none where something else makes it safe. ``luns`` are the disks of SBD's pills, ``links``
-    {what a member calls one: what it is here}."""
+    """Builds the ``fencing`` section.
 
-    def __init__(self, config: SourceConfig, layout: Layout, outlets: Outlets, fates: Fates, disks: list[str]) -> None:
+    Attributes:
+        raw: The section, as YAML will have it.
+        reserved_disks: The disks on which a lost node's SCSI reservation is revoked. Empty with any other method.
+        luns: The LUNs to create for SBD.
+        links: The device that replaces each configured SBD device.
+    """
+
+    def __init__(self, config: SourceConfig, layout: Layout, outlets: Pdus, fates: Dispositions, disks: list[str]) -> None:
         self._original, self._cib, self._layout, self._outlets = config, config.cib, layout, outlets
         self._fates = fates
         self.luns: list[dict[str, Any]] = []
         self.links: dict[str, str] = {}
-        switching = {one.type for one in self._cib.devices} - set(NON_ISOLATING_AGENTS)
-        self.by_keys = disks if switching and switching <= set(RESERVATION_AGENTS) else []
+        isolating_agents = {device.type for device in self._cib.devices} - set(NON_ISOLATING_AGENTS)
+        self.by_keys = disks if isolating_agents and isolating_agents <= set(RESERVATION_AGENTS) else []
         self.raw = self._made()
 
     def _made(self) -> dict[str, Any]:
@@ -46,48 +50,45 @@ class Fencing:
         if not cib.is_on("stonith-enabled", True) or not (cib.devices or cib.has_watchdog):
             return {"method": "none"}
         timeout = self._original.option("stonith-timeout")
-        found: dict[str, Any] = {"method": "ipmi", "timeout": format_duration((parse_seconds(timeout.value) if timeout
+        fencing: dict[str, Any] = {"method": "ipmi", "timeout": format_duration((parse_seconds(timeout.value) if timeout
                                                                                else None) or 60.0)}
         action = self._original.option("stonith-action")
         if action and action.value.lower() in ("off", "poweroff"):
-            found["action"] = "off"
+            fencing["action"] = "off"
         names = self._layout.names
-        told = {names[name]: format_duration(wait) for name, wait in fencing_delays_s(self._original).items() if wait}
-        if told and len(set(told.values())) + (len(told) < len(self._original.members)) > 1:
-            found["delay"] = told
-        found |= self._outlets.fencing()
+        node_delays = {names[name]: format_duration(delay) for name, delay in fencing_delays_s(self._original).items() if delay}
+        if node_delays and len(set(node_delays.values())) + (len(node_delays) < len(self._original.members)) > 1:
+            fencing["delay"] = node_delays
+        fencing |= self._outlets.fencing()
         if self.by_keys:
-            found["method"] = "scsi"
+            fencing["method"] = "scsi"
         elif uses_sbd(self._cib):
-            found |= {"method": "sbd", "sbd": self._sbd(), "action": "reboot"}
+            fencing |= {"method": "sbd", "sbd": self._sbd(), "action": "reboot"}
         else:
-            found["cut_time"] = format_duration(POWER_OFF_DELAY_S)
-        return found
+            fencing["cut_time"] = format_duration(POWER_OFF_DELAY_S)
+        return fencing
 
     def _sbd(self) -> dict[str, Any]:
         dump = self._original.sbd_dump
         settings = self._original.sbd_settings
-        told = settings.all("sbd_device") if settings else []
-        disks = [one for _, words in told for one in re.split(r"[;\s]+", " ".join(words)) if one] or [
+        device_lines = settings.all("sbd_device") if settings else []
+        disks = [disk for _, values in device_lines for disk in re.split(r"[;\s]+", " ".join(values)) if disk] or [
             disk for disk, _ in dump] or ["/dev/fenceline/sbd"]
-        told = settings.all("sbd_watchdog_timeout") if settings else []
-        usual = parse_seconds(told[-1][1][0]) if told and told[-1][1] else None
+        timeout_lines = settings.all("sbd_watchdog_timeout") if settings else []
+        configured_timeout = parse_seconds(timeout_lines[-1][1][0]) if timeout_lines and timeout_lines[-1][1] else None
         watchdog = max((float(values["watchdog"].value) for _, values in dump if "watchdog" in values),
-                       default=usual or 5.0)
+                       default=configured_timeout or 5.0)
         if _is_diskless(self._cib):
             if self._original.is_two_node:
-                told = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
-                raise FencelineError(f"{told[1]}: SBD without a disk, and two nodes "
-                                     "without a quorum device: when they lose each other neither knows that it has to "
-                                     "go, and nothing is taken over safely: add a disk, a quorum device, or other "
-                                     "fencing")
+                setting = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
+                raise FencelineError(f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, because neither node knows that it must reset after a split: add an SBD disk, a quorum device, or another fence device")
             return {"watchdog_timeout": format_duration(min(60.0, watchdog))}
         if len(disks) == 2:
-            self._fates.say(self._cib.source.name, "stood in", f"SBD's disks {' and '.join(disks)} are one here")
+            self._fates.say(self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk")
             self.links[disks.pop()] = "/dev/fenceline/sbd-1"
         for index, disk in enumerate(disks[:3], 1):
             name = f"sbd-{index}"
             self.links[disk] = f"/dev/fenceline/{name}"
             self.luns.append({"name": name, "filesystem": None, "size": "16M"})
-        return {"luns": [one["name"] for one in self.luns], "watchdog_timeout": format_duration(min(60.0, watchdog)),
+        return {"luns": [lun["name"] for lun in self.luns], "watchdog_timeout": format_duration(min(60.0, watchdog)),
                 "msgwait": format_duration(msgwait_s(self._original) or 2 * watchdog)}

@@ -18,11 +18,11 @@ def is_guest_path(path: str) -> bool:
     return bool(_GUEST_PATH.fullmatch(path)) and len(path) <= _MAX_PATH_LENGTH
 
 
-def is_active(path: str) -> bool:
+def is_executed_on_host(path: str) -> bool:
     """Return whether pytest or git on the host would act on a file at ``path``, or on a folder above it."""
     return any(_ACTIVE_NAME.fullmatch(part) for part in PurePosixPath(path).parts)
 
 
-def inert(path: str) -> str:
-    """Return the relative ``path``, renamed where needed so that it is not ``is_active``."""
-    return "/".join(f"_{part}.orig" if is_active(part) else part for part in PurePosixPath(path).parts)
+def harmless_name(path: str) -> str:
+    """Return the relative ``path``, renamed where needed so that pytest and git ignore it."""
+    return "/".join(f"_{part}.orig" if is_executed_on_host(part) else part for part in PurePosixPath(path).parts)

@@ -1,5 +1,4 @@
-"""What the file systems of a cluster that was handed over are on here: disks, mirrors and exports in the places of its
-own."""
+"""Storage for the file systems of an adopted CIB: the LUNs, DRBD resources and NFS exports that replace its devices."""
 
 from __future__ import annotations
 
@@ -10,8 +9,8 @@ from typing import Any
 
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.cib_view import Primitive
-from fenceline.config.adopt.fate import Fates
-from fenceline.config.adopt.mirrors import Mirrors
+from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.drbd_resources import DrbdResources
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.convert.mount_options import nfs_options
@@ -19,119 +18,125 @@ from fenceline.config.formats.names import identifier
 from fenceline.model.units import format_duration
 
 STORAGE_HOST, NFS_HOST = "storage-host", "nfs-server"
-#: The device of an NFS mount.
-NFS = re.compile(r"^[\w.-]+:/|^\[?[0-9a-f:]+\]?:/")
+#: Matches the device of an NFS mount.
+NFS_DEVICE = re.compile(r"^[\w.-]+:/|^\[?[0-9a-f:]+\]?:/")
 
 
 class Volumes:
-    """``raw`` is the topology's part ``storage``; ``links`` {path in a guest: what it points to}; ``has_locks``: there
-    is a lock manager, or a file system that needs one."""
+    """Builds the topology's ``storage``.
 
-    def __init__(self, config: SourceConfig, fates: Fates) -> None:
+    Attributes:
+        raw: The section, as YAML will have it.
+        links: The symbolic links to create in each guest: {path: target}.
+        has_locks: Whether the cluster has a lock manager, or a file system that needs one.
+    """
+
+    def __init__(self, config: SourceConfig, fates: Dispositions) -> None:
         self._original, self._cib, self.fates = config, config.cib, fates
-        self.has_locks = any(one.type == "controld" or one.value("fstype").lower() in CLUSTER_FILESYSTEMS
-                              for one in self._cib.resources)
-        self.mirrors = Mirrors(config, fates)
+        self.has_locks = any(resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
+                              for resource in self._cib.resources)
+        self.mirrors = DrbdResources(config, fates)
         self.raw: dict[str, Any] = {"drbd": self.mirrors.raw} if self.mirrors.raw else {}
         self.links: dict[str, str] = {}
-        #: {id of a resource: {parameter: what takes its value's place}}; "@device PATH@", "@group PATH@" and
-        #: "@volume PATH@" are those of what the topology mounts at PATH
+        #: {resource id: {parameter: new value}}. "@device PATH@", "@group PATH@" and "@volume PATH@" stand for the
+        #: device, volume group and logical volume that the topology mounts at PATH.
         self.parameters: dict[str, dict[str, str]] = {
-            name: {"drbd_resource": own} for name, own in self.mirrors.names.items()}
-        #: {path: {file below it: its text}} of what is mounted by all, and can be filled only when it is there
+            name: {"drbd_resource": drbd_name} for name, drbd_name in self.mirrors.names.items()}
+        #: {mount point: {relative path: text}} for cluster file systems, which can be filled only once mounted.
         self.pages: dict[str, dict[str, str]] = {}
-        #: {path: the file system there}
+        #: The group entry of each file system, by mount point.
         self.mounts: dict[str, dict[str, Any]] = {}
-        #: {device: the name of what it is here}
+        #: The name of the LUN or export that replaces each device.
         self._names: dict[str, str] = {}
 
     def disks(self) -> list[str]:
-        """The LUNs with a file system, as members have them."""
+        """Return the device paths, on a member, of the LUNs that have a file system."""
         return [f"/dev/fenceline/{lun['name']}" for lun in self.raw.get("iscsi", {}).get("luns", ())
                 if lun.get("filesystem", "ext4")]
 
     def luns(self) -> list[dict[str, Any]]:
-        """The disks of the storage host, to which more may be added."""
+        """Return the storage host's list of LUNs. The caller may append to it."""
         return self.raw.setdefault("iscsi", {"target": STORAGE_HOST, "luns": []})["luns"]
 
-    def mount(self, one: Primitive) -> Iterator[dict[str, Any]]:
-        """The part of a group that the resource ``one`` of the type Filesystem is, with a disk or an export for it;
-        none where it is not watched."""
-        device, where, fstype = one.value("device"), one.value("directory"), one.value("fstype").lower()
-        again = device in self._names and fstype not in CLUSTER_FILESYSTEMS
-        is_plain = is_guest_path(where) and re.fullmatch(r"[A-Za-z0-9/_.-]+", where)
-        if not is_plain or where in self.mounts or again:
-            self.fates.say(one.location, "left out", f"{one.id}: {where or 'no directory'}: not watched; it is run")
+    def mount(self, resource: Primitive) -> Iterator[dict[str, Any]]:
+        """Yield the group entry for a Filesystem resource, and create its disk or export. Yield nothing if it is not
+        observed.
+        """
+        device, mountpoint, fstype = resource.value("device"), resource.value("directory"), resource.value("fstype").lower()
+        is_mounted_twice = device in self._names and fstype not in CLUSTER_FILESYSTEMS
+        is_valid_path = is_guest_path(mountpoint) and re.fullmatch(r"[A-Za-z0-9/_.-]+", mountpoint)
+        if not is_valid_path or mountpoint in self.mounts or is_mounted_twice:
+            self.fates.say(resource.location, "left out", f"{resource.id}: {mountpoint or 'no directory'}: runs, but is not observed")
             return
-        part = {"kind": "filesystem", "mountpoint": where, "options": one.value("options") or "defaults",
-                "monitor_depth": 0, **monitor(one)}
-        if NFS.match(device) or fstype.startswith("nfs"):
-            name = self._name(device, PurePosixPath(device.rpartition(":")[2] or where).name)
+        part = {"kind": "filesystem", "mountpoint": mountpoint, "options": resource.value("options") or "defaults",
+                "monitor_depth": 0, **monitor_setting(resource)}
+        if NFS_DEVICE.match(device) or fstype.startswith("nfs"):
+            name = self._name(device, PurePosixPath(device.rpartition(":")[2] or mountpoint).name)
             nfs = self.raw.setdefault("nfs", {"server": NFS_HOST, "exports": []})
             nfs["exports"].append({"name": name})
-            self.parameters[one.id] = {"device": f"@device {where}@"}
-            if (version := nfs_options(one.value("options"))[1].get("version")) is not None:
-                nfs.setdefault("version", version)  # what the server offers; the client's options are in the CIB
-                if version == "3" and "nolock" not in one.value("options"):
-                    self.parameters[one.id]["options"] = f"{one.value('options')},nolock"
-            self.fates.say(one.parameters.get("device", ("", one.location))[1], "stood in",
-                           f"{device}: the export {name} of the machine {NFS_HOST}")
-            self.mounts[where] = {**part, "export": name}
-            yield self.mounts[where]
+            self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
+            if (version := nfs_options(resource.value("options"))[1].get("version")) is not None:
+                # The version that the server offers. The client's options are in the CIB.
+                nfs.setdefault("version", version)
+                if version == "3" and "nolock" not in resource.value("options"):
+                    self.parameters[resource.id]["options"] = f"{resource.value('options')},nolock"
+            self.fates.say(resource.parameters.get("device", ("", resource.location))[1], "stood in",
+                           f"{device}: replaced by the export {name} on the machine {NFS_HOST}")
+            self.mounts[mountpoint] = {**part, "export": name}
+            yield self.mounts[mountpoint]
             return
         if device.startswith("/dev/drbd"):
-            mirror = self.mirrors.of(one)
+            mirror = self.mirrors.of(resource)
             if mirror is not None:
-                if device != (own := f"/dev/drbd{self.mirrors.raw.index(mirror)}"):
-                    self.links[device] = own
+                if device != (actual_device := f"/dev/drbd{self.mirrors.raw.index(mirror)}"):
+                    self.links[device] = actual_device
                 if fstype in ("ext3", "ext4", *CLUSTER_FILESYSTEMS):
                     mirror["filesystem"] = fstype
-                    if one.clone is not None and fstype in CLUSTER_FILESYSTEMS:
+                    if resource.clone is not None and fstype in CLUSTER_FILESYSTEMS:
                         mirror["dual_primary"] = True
                 else:
-                    self._as_ext4(one, device, fstype)
-                self.mounts[where] = {**part, "drbd": mirror["name"]}
-                yield self.mounts[where]
+                    self._as_ext4(resource, device, fstype)
+                self.mounts[mountpoint] = {**part, "drbd": mirror["name"]}
+                yield self.mounts[mountpoint]
                 return
         if self.has_locks and fstype in CLUSTER_FILESYSTEMS:
-            self.mounts[where] = {**part, "lun": self._shared(one, device, where, fstype)}
-            yield self.mounts[where]
+            self.mounts[mountpoint] = {**part, "lun": self._shared(resource, device, mountpoint, fstype)}
+            yield self.mounts[mountpoint]
             return
-        name = self._name(device, PurePosixPath(device).name or where)
+        name = self._name(device, PurePosixPath(device).name or mountpoint)
         lun: dict[str, Any] = {"name": name, "filesystem": fstype if fstype in ("ext3", "ext4") else "ext4"}
-        files = dict(_pages(self._original, where, self.fates))
+        files = dict(_expected_files(self._original, mountpoint, self.fates))
         if files:
             lun["files"] = files
         self.luns().append(lun)
         self.links[device] = f"/dev/fenceline/{name}"
         if fstype not in ("ext3", "ext4"):
-            self._as_ext4(one, device, fstype)
-        self.mounts[where] = {**part, "lun": name}
-        self.fates.say(one.parameters.get("device", ("", one.location))[1], "stood in",
-                       f"{device}: a LUN of the machine {STORAGE_HOST} under this name")
-        yield self.mounts[where]
+            self._as_ext4(resource, device, fstype)
+        self.mounts[mountpoint] = {**part, "lun": name}
+        self.fates.say(resource.parameters.get("device", ("", resource.location))[1], "stood in",
+                       f"{device}: links to a LUN on the machine {STORAGE_HOST}")
+        yield self.mounts[mountpoint]
 
-    def _as_ext4(self, one: Primitive, device: str, fstype: str) -> None:
-        """What is on a disk and can't be had is ext4, in the CIB too."""
-        self.parameters[one.id] = {"fstype": "ext4"}
-        self.fates.say(one.parameters.get("fstype", ("", one.location))[1], "stood in",
-                       f"{fstype or 'what is'} on {device}: ext4 in its place")
+    def _as_ext4(self, resource: Primitive, device: str, fstype: str) -> None:
+        """Replace an unsupported file system type with ext4, in the CIB too."""
+        self.parameters[resource.id] = {"fstype": "ext4"}
+        self.fates.say(resource.parameters.get("fstype", ("", resource.location))[1], "stood in",
+                       f"{fstype or 'the file system'} on {device}: replaced by ext4")
 
-    def _shared(self, one: Primitive, device: str, where: str, fstype: str) -> str:
-        """A LUN with a cluster file system, on the volume group that all nodes share where the original is on one."""
+    def _shared(self, resource: Primitive, device: str, mountpoint: str, fstype: str) -> str:
+        """Add a LUN with a cluster file system, on a shared volume group if the source uses one. Return its name."""
         volume = next((other for other in self._cib.resources if other.type == "LVM-activate"
                        and other.value("vgname") and other.value("vgname") in device.split("/")), None)
         name = self._name(device, PurePosixPath(device).name)
         lun: dict[str, Any] = {"name": name, "filesystem": fstype, "size": "256M"}
         if volume is not None:
             lun["clustered_lvm"] = True
-            self.parameters[volume.id] = {"vgname": f"@group {where}@", "lvname": f"@volume {where}@"}
-            self.fates.say(volume.location, "stood in", f"the volume group {volume.value('vgname')} has another name, "
-                                                     f"on the LUN {name} of {STORAGE_HOST}")
-        self.parameters[one.id] = {"device": f"@device {where}@"}
+            self.parameters[volume.id] = {"vgname": f"@group {mountpoint}@", "lvname": f"@volume {mountpoint}@"}
+            self.fates.say(volume.location, "stood in", f"the volume group {volume.value('vgname')} is renamed, and is on the LUN {name} of {STORAGE_HOST}")
+        self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
         self.luns().append(lun)
-        self.pages[where] = dict(_pages(self._original, where, self.fates))
-        self.fates.say(one.parameters.get("device", ("", one.location))[1], "stood in",
+        self.pages[mountpoint] = dict(_expected_files(self._original, mountpoint, self.fates))
+        self.fates.say(resource.parameters.get("device", ("", resource.location))[1], "stood in",
                        f"{device}: {fstype} on the LUN {name}")
         return name
 
@@ -144,27 +149,29 @@ class Volumes:
         return self._names[device]
 
 
-def monitor(one: Primitive) -> dict[str, str]:
-    """How often a part is looked at, as a topology says it."""
-    told = [op.interval for op in one.ops("monitor") if op.interval > 0]
-    return {"monitor": format_duration(min(told) if told else 0.0)}
+def monitor_setting(resource: Primitive) -> dict[str, str]:
+    """Return the resource's shortest monitor interval, as a key of a topology's group entry."""
+    intervals = [op.interval for op in resource.ops("monitor") if op.interval > 0]
+    return {"monitor": format_duration(min(intervals) if intervals else 0.0)}
 
 
-def _pages(config: SourceConfig, mountpoint: str, fates: Fates) -> Iterator[tuple[str, str]]:
-    """Files that a daemon's own configuration wants to find below ``mountpoint``: a page at its root, the folders of
-    its logs."""
-    for own in config.service_files:
-        for match in re.finditer(r"^[ \t]*(\w+)\s+[\"']?(/[\w./-]+)", own.source.text, re.MULTILINE):
-            word, path = match.groups()
-            inside = PurePosixPath(path)
-            if not inside.is_relative_to(mountpoint) or str(inside) == mountpoint:
+def _expected_files(config: SourceConfig, mountpoint: str, fates: Dispositions) -> Iterator[tuple[str, str]]:
+    """Yield (relative path, text) of the files that applications expect below ``mountpoint``.
+
+    These are an index page in each document root, and a placeholder in each log folder.
+    """
+    for file in config.service_files:
+        for match in re.finditer(r"^[ \t]*(\w+)\s+[\"']?(/[\w./-]+)", file.source.text, re.MULTILINE):
+            directive, path = match.groups()
+            full_path = PurePosixPath(path)
+            if not full_path.is_relative_to(mountpoint) or str(full_path) == mountpoint:
                 continue
-            relative = inside.relative_to(mountpoint)
-            if not is_guest_path(str(inside)) or str(relative)[0] in ".-":
-                fates.say(own.source.at(own.source.line_of(match.start())), "left out",
-                          f"{path}: no page is put there: use a plain path without '..'")
+            relative = full_path.relative_to(mountpoint)
+            if not is_guest_path(str(full_path)) or str(relative)[0] in ".-":
+                fates.say(file.source.at(file.source.line_of(match.start())), "left out",
+                          f"{path}: no page is created there: use a plain path without '..'")
                 continue
-            if word.lower() in ("documentroot", "root"):
+            if directive.lower() in ("documentroot", "root"):
                 yield f"{relative}/index.html", "adopted\n"
             elif relative.suffix and str(relative.parent) != ".":
                 yield f"{relative.parent}/keep", ""

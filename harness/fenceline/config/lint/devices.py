@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS, fence_targets, is_sbd, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
-from fenceline.config.adopt.outlets import PDUS
+from fenceline.config.adopt.pdus import PDUS
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.convert.fencedevices import IPMI
 from fenceline.config.convert.fencelevels import devices_in

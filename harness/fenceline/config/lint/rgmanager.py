@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.adopt.cman import on_pacemaker
-from fenceline.config.adopt.fate import Fates
+from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.lint.diagnostic import SHOWN_BY_COLD_START, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.haresources_cib import with_haresources_cib
 from fenceline.config.source.source_config import SourceConfig
@@ -56,7 +56,7 @@ _OF_GROUPS = ("not-on-its-disk", "pages-elsewhere", "volume-group-at-boot", "ali
 def alike(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """What two services have at once, and a delay for the node that nobody prefers."""
     if config.cluster_conf is not None and config.cib is None:
-        made = on_pacemaker(config, Fates())
+        made = on_pacemaker(config, Dispositions())
         told = {place for one in RULES["cman-wrong-bmc"](config, budget) for place in one.locations}
         for name in _ALIKE:
             yield from (one for one in RULES[name](made, budget) if name != "fences-another" or not told)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.adopt.layout import Layout
+from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.formats.xml_tree import Element

@@ -1,5 +1,8 @@
-"""Stand-ins: agents and units that start, listen, write and stop as fast as told, in the place of software that is not
-there; and fencing agents that reach the virtual BMCs under the name of those that can't run here."""
+"""Stubs for software that the guests do not have.
+
+Resource agents and systemd units that start, listen, write and stop with configurable timing; and fence agents that
+switch the virtual BMCs under the name of the real agent.
+"""
 
 from __future__ import annotations
 
@@ -7,15 +10,22 @@ import shlex
 import zlib
 from dataclasses import dataclass
 
-PROGRAM = "/usr/lib/fenceline/standin.py"
-TABLE = "/etc/fenceline/standins"
+SERVER_PATH = "/usr/lib/fenceline/standin.py"
+TABLE_PATH = "/etc/fenceline/standins"
 
 
 @dataclass(frozen=True, slots=True)
-class StandIn:
-    """For the resource ``id``: listens on ``port`` (0: nowhere), starts in ``starts`` and stops in ``stops`` s, writes
-    into the folder ``folder`` ("-": nowhere), brings ``address`` (with its prefix's length) along ("-": none). One that
-    can be promoted listens where it is."""
+class Stub:
+    """The stub for one resource. A promotable stub listens only while it is promoted.
+
+    Attributes:
+        id: The resource's id.
+        port: The port that it listens on, or 0.
+        start_s: How long it takes to start.
+        stop_s: How long it takes to stop.
+        folder: The folder that it writes to, or "-".
+        address: An address with prefix length that it adds to the node, or "-".
+    """
 
     id: str
     port: int
@@ -26,17 +36,17 @@ class StandIn:
 
     @property
     def process(self) -> str:
-        """How pgrep -x knows it: a process has 15 characters, and ids may begin alike."""
+        """Its name for ``pgrep -x``. Process names have at most 15 characters, so long ids are hashed."""
         name = self.id if len(self.id) < 8 else f"{self.id[:3]}{zlib.crc32(self.id.encode()) & 0xffff:04x}"
         return f"standin-{name}".replace("/", "-")
 
     @property
     def line(self) -> str:
-        """In the table."""
+        """Its line in the stub table."""
         return f"{self.id} {self.port} {self.starts:g} {self.stops:g} {self.folder} {self.process} {self.address}"
 
 
-SERVER = '''\
+SERVER_SCRIPT = '''\
 """Stands in for a daemon: python3 -S standin.py PROCESS PORT SECONDS FOLDER. Listens after SECONDS; says who answers; \
 writes into FOLDER each second, and ends when it can't."""
 import os, select, socket, sys, time
@@ -75,10 +85,10 @@ while True:
 
 AGENT = f"""\
 #!/bin/sh
-# Fenceline's stand-in: see {TABLE}
+# Fenceline's stand-in: see {TABLE_PATH}
 I=${{OCF_RESOURCE_INSTANCE%%:*}}
 S=/run/fenceline-standin-$I
-while read -r id port starts stops folder process address; do [ "$id" = "$I" ] && break; done <{TABLE}
+while read -r id port starts stops folder process address; do [ "$id" = "$I" ] && break; done <{TABLE_PATH}
 [ "$id" = "$I" ] || port=0 starts=0 stops=0 folder=- process=none address=-
 promotable=$OCF_RESKEY_CRM_meta_promoted_max$OCF_RESKEY_CRM_meta_master_max
 alive() {{
@@ -98,7 +108,7 @@ serve() {{
         ip addr add "$address" dev "$card" 2>/dev/null
         (arping -q -c 3 -w 3 -U -I "$card" "${{address%/*}}" >/dev/null 2>&1 &)
     fi
-    setsid python3 -S {PROGRAM} "$process" "$port" "$starts" "$folder" </dev/null \\
+    setsid python3 -S {SERVER_PATH} "$process" "$port" "$starts" "$folder" </dev/null \\
         >>/var/log/fenceline-standin.log 2>&1 &
     p=$!
     until grep -qi ":$(printf %04X "$port") 00000000:0000 0A" /proc/net/tcp; do
@@ -153,14 +163,14 @@ esac
 """
 
 
-def unit(one: StandIn) -> str:
-    """The systemd unit in the place of a service's own."""
-    stops = f"ExecStop=/bin/sleep {one.stops:g}\n" if one.stops else ""
-    command = (f"/usr/bin/python3 -S {PROGRAM} {shlex.quote(one.process)} {one.port} {one.starts:g} "
-               f"{shlex.quote(one.folder)}" if one.port else "/bin/sleep infinity")
+def systemd_unit(stub: Stub) -> str:
+    """Return the systemd unit that replaces a service's real unit."""
+    stops = f"ExecStop=/bin/sleep {stub.stops:g}\n" if stub.stops else ""
+    command = (f"/usr/bin/python3 -S {SERVER_PATH} {shlex.quote(stub.process)} {stub.port} {stub.starts:g} "
+               f"{shlex.quote(stub.folder)}" if stub.port else "/bin/sleep infinity")
     return f"""\
 [Unit]
-Description=Fenceline's stand-in for {one.id}
+Description=Fenceline's stand-in for {stub.id}
 DefaultDependencies=no
 
 [Service]
@@ -170,7 +180,7 @@ ExecStart={command}
 """
 
 
-#: Shell functions of both: a BMC says yes before the power is off.
+#: Shell functions for both kinds of fence stub. A BMC acknowledges a command before the power is off.
 _SWITCH = """\
 ipmi() { ipmitool -I lanplus -H "$1" -U '@bmc-user@' -P '@bmc-password@' -N 2 -R 2 chassis power "$2"; }
 cut() {
@@ -181,8 +191,13 @@ cut() {
 
 
 def fence_agent(name: str, plugs: dict[str, str], wait: float) -> str:
-    """A fencing agent ``name`` that switches the virtual BMCs: ``plugs`` are the nodes by what the cluster calls their
-    plugs, ``wait`` (s) passes after off and after on, as power_wait and the logins of the original do."""
+    """Return a fence agent script that switches the virtual BMCs.
+
+    Args:
+        name: The real agent's name.
+        plugs: The machine for each plug name that the cluster uses.
+        wait: Seconds to wait after off and after on. It imitates the real agent's logins and power_wait.
+    """
     cases = "\n".join(f"{shlex.quote(plug)}) H='@bmc {node}@' ;;" for plug, node in plugs.items())
     return f"""\
 #!/bin/sh
@@ -238,7 +253,7 @@ esac
 
 
 def fence_plugin(name: str, plugs: dict[str, str], wait: float) -> str:
-    """A plugin of cluster-glue, ``external/...``, as ``fence_agent`` is an agent."""
+    """Return the same as ``fence_agent``, as a cluster-glue plugin (``external/...``)."""
     cases = "\n".join(f"{shlex.quote(plug)}) H='@bmc {node}@' ;;" for plug, node in plugs.items())
     return f"""\
 #!/bin/sh

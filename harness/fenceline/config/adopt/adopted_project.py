@@ -1,4 +1,4 @@
-"""An adopted cluster: all that was made of it, and how it is written down."""
+"""An adopted project: the generated files, the data that they came from, and writing them to a folder."""
 
 from __future__ import annotations
 
@@ -9,28 +9,32 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fenceline.config.source.failover_budget import Budget
-from fenceline.config.adopt.fate import Fates
+from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.lint.diagnostic import Diagnostic
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, create_file
 from fenceline.model.topology import Topology
 
-#: The folder of the source configuration: the only one with secrets in it.
-CONFIG = "config"
+#: The folder for the input files. No other folder contains their secrets.
+CONFIG_FOLDER = "config"
 
 
 @dataclass
 class Project:
-    """``files`` {path in the project: (text, mode)}; the rest is what they were made of."""
+    """An adopted project.
+
+    ``files`` has (text, mode) for each path in the project. ``questions`` has (location, question, assumed answer) for
+    everything that the input does not say.
+    """
 
     original: SourceConfig
     topology: Topology
     budget: Budget
     findings: list[Diagnostic]
-    fates: Fates
+    fates: Dispositions
     questions: list[tuple[str, str, str]]
-    #: [(place, what the cluster's own tools have against it)]
+    #: (location, message) for each complaint of crmsh, crm_verify or Corosync.
     refused: list[tuple[str, str]] = field(default_factory=list)
     files: dict[str, tuple[str, int]] = field(default_factory=dict)
 
@@ -43,11 +47,10 @@ class Project:
         files = dict(self.files)
         if os.path.lexists(folder / ".gitignore"):
             del files[".gitignore"]
-            files[f"{CONFIG}/.gitignore"] = ("*\n", 0o600)
-        taken = sorted(name for name in (CONFIG, *files) if os.path.lexists(confined(folder, name)))
+            files[f"{CONFIG_FOLDER}/.gitignore"] = ("*\n", 0o600)
+        taken = sorted(name for name in (CONFIG_FOLDER, *files) if os.path.lexists(confined(folder, name)))
         if taken:
-            raise FencelineError(f"in the way in {folder}: {', '.join(taken[:5])}; nothing was written. Name a folder "
-                                 "of its own: --into DIR")
+            raise FencelineError(f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. Choose another folder with --into DIR")
         # Writing takes milliseconds, so a signal can wait until the project is complete.
         blocked = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
         try:
@@ -67,7 +70,7 @@ def _create(folder: Path, name: str, text: str, mode: int, undo: contextlib.Exit
     path = confined(folder, name)
     for parent in reversed(path.parents):
         if not parent.is_dir():
-            parent.mkdir(0o700 if parent.is_relative_to(folder / CONFIG) else 0o777)
+            parent.mkdir(0o700 if parent.is_relative_to(folder / CONFIG_FOLDER) else 0o777)
             undo.callback(parent.rmdir)
     if not os.path.lexists(path):  # a full disk leaves a part of the file
         undo.callback(lambda: os.path.lexists(path) and path.unlink())

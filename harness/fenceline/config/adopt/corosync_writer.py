@@ -1,0 +1,102 @@
+"""The corosync.conf that the members run: the source file, with the fabric's addresses where necessary."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.network_layout import Layout
+from fenceline.config.source.source_config import BlockFile
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.convert.votequorum import QUORUM_HOST
+from fenceline.model.addressing import address
+from fenceline.model.topology import Topology
+
+_LOGGING = ("logging {", "    to_logfile: yes", "    logfile: /var/log/corosync/corosync.log", "    to_syslog: no",
+            "    timestamp: hires", "}")
+
+
+def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, fates: Dispositions) -> str:
+    """Return the text of the adapted corosync.conf."""
+    lines: list[str] = []
+    for block in corosync.root.body or ():
+        if block.name in ("service", "amf", "uidgid", "aisexec"):
+            fates.say(corosync.at(block), "left out", f"{block.name}: only Corosync 1 has this section")
+        elif block.name == "logging":
+            fates.say(corosync.at(block), "stood in", "the log goes to the file that the observers read")
+        elif block.body is not None:
+            lines += _block_lines(block, corosync, layout, topology, fates, 0)
+        elif len(block.words) > 1:
+            lines.append(f"{block.name.rstrip(':')}: {block.value}")
+    if not any(True for _ in corosync.root.all("nodelist")):
+        lines += _nodelist_lines(corosync, layout, topology, fates)
+    if not corosync.last("quorum", "provider"):
+        fates.say(corosync.source.name, "stood in", "no quorum provider is set: corosync_votequorum is used, the only one in the guest's Corosync")
+        lines += ["quorum {", "    provider: corosync_votequorum", "}"]
+    return "\n".join([*lines, *_LOGGING]) + "\n"
+
+
+def _nodelist_lines(corosync: BlockFile, layout: Layout, topology: Topology, fates: Dispositions) -> Iterator[str]:
+    """Yield a nodelist for a file that has none, because it is for Corosync 1 or uses multicast."""
+    fates.say(corosync.source.name, "stood in", "there is no nodelist: one is added, with addresses in the same networks, and knet replaces multicast")
+    yield "nodelist {"
+    for machine, number in layout.node_ids.items():
+        yield "    node {"
+        yield f"        name: {machine}"
+        yield f"        nodeid: {number}"
+        for index, link in enumerate(topology.networks_with("heartbeat")):
+            yield f"        ring{index}_addr: {address(topology, machine, link)}"
+        yield "    }"
+    yield "}"
+
+
+def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology: Topology, fates: Dispositions,
+           depth: int) -> Iterator[str]:
+    indent = "    " * depth
+    has_nodelist = any(True for _ in corosync.root.all("nodelist"))
+    yield f"{indent}{' '.join(block.words)} {{"
+    member = None
+    if block.name == "node":
+        values = {directive.name.rstrip(":"): directive.value for directive in block.body or ()}
+        member = layout.machine_of(block)
+        if member is not None and "name" not in values:
+            yield f"{indent}    name: {member}"
+        if member is not None and "nodeid" not in values:
+            yield f"{indent}    nodeid: {layout.node_ids[member]}"
+    for directive in block.body or ():
+        if directive.name == "interface" and not has_nodelist:
+            fates.say(corosync.at(directive), "stood in", "becomes a knet link in the same network")
+            continue
+        if directive.body is not None:
+            yield from _block_lines(directive, corosync, layout, topology, fates, depth + 1)
+            continue
+        key, value = directive.name.rstrip(":"), directive.value
+        ring = re.fullmatch(r"ring(\d+)_addr", key)
+        links = topology.networks_with("heartbeat")
+        if member is not None and ring and int(ring[1]) < len(links):
+            new_address = str(address(topology, member, links[int(ring[1])]))
+            if new_address != value:
+                fates.say(corosync.at(directive), "stood in", f"{value} becomes {new_address}")
+            value = new_address
+        elif member is not None and key == "name":
+            value = member
+        elif block.name == "net" and key == "host":
+            fates.say(corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}")
+            value = f"@management {QUORUM_HOST}@"
+        elif block.name == "net" and key == "tls":
+            fates.say(corosync.at(directive), "stood in", "tls is off: the input has no certificates, and the fabric is isolated")
+            value = "off"
+        elif key in ("key", "keyfile", "cluster_uuid"):
+            fates.say(corosync.at(directive), "left out", f"{key}: the fabric has its own key")
+            continue
+        elif key == "ip_version" or (key in ("transport", "rrp_mode", "threads") and not has_nodelist):
+            fates.say(corosync.at(directive), "left out", f"{key}: the fabric's links use knet over IPv4")
+            continue
+        elif key == "bindnetaddr":
+            fates.say(corosync.at(directive), "left out", "bindnetaddr: the nodelist has the addresses")
+            continue
+        yield f"{indent}    {key}: {value}"
+    if block.name == "net" and not any(directive.name.rstrip(":") == "tls" for directive in block.body or ()):
+        yield f"{indent}    tls: off"
+    yield f"{indent}}}"
