@@ -19,7 +19,7 @@ from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.clock import SECOND
 from fenceline.core.progress import Progress
 from fenceline.core.trust import NO_SANDBOX
-from fenceline.machines.uml.kernel import CHOICE
+from fenceline.machines.uml.kernel import KERNEL_VARIABLE
 from fenceline.model.load import load_topology
 from fenceline.scenario.pool import ClusterPool
 
@@ -82,9 +82,9 @@ def main() -> int:
     parser.add_argument("--runs", type=int, default=3, metavar="N")
     parser.add_argument("--also-without-sandbox", action="store_true", help="add a column for each kernel")
     options = parser.parse_args()
-    settings = {kernel: {CHOICE: kernel, NO_SANDBOX.variable: ""} for kernel in options.kernels}
+    settings = {kernel: {KERNEL_VARIABLE: kernel, NO_SANDBOX.variable: ""} for kernel in options.kernels}
     if options.also_without_sandbox:
-        settings |= {f"{kernel}, no sandbox": {CHOICE: kernel, NO_SANDBOX.variable: "1"} for kernel in options.kernels}
+        settings |= {f"{kernel}, no sandbox": {KERNEL_VARIABLE: kernel, NO_SANDBOX.variable: "1"} for kernel in options.kernels}
     runs: dict[str, list[dict[str, float]]] = {column: [] for column in settings}
     for _ in range(options.runs):
         for column, found in runs.items():

@@ -19,7 +19,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from fenceline.journal.journal import Journal, state_dir
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology
 from fenceline.observe import calibration
 from fenceline.observe.client import ClientObserver

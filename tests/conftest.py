@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.machines import image
+from fenceline.machines.image.guest_image import guest_image
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster, make_scene
 
@@ -43,7 +43,7 @@ def pytest_runtest_protocol(item):
 @pytest.fixture(autouse=True)
 def _no_image_is_built(monkeypatch):
     """That takes minutes, and nothing here needs one: a fake cluster has fake guests."""
-    monkeypatch.setattr(image, "_build", lambda key, guest, *_: pytest.fail(f"a test builds a guest image: {guest}"))
+    monkeypatch.setattr(guest_image, "_build", lambda key, guest, *_: pytest.fail(f"a test builds a guest image: {guest}"))
 
 
 @pytest.fixture

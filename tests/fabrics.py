@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.journal.journal import Journal
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.model.topology import Topology
 
 _TUNSETIFF, _IFF_TAP, _IFF_NO_PI = 0x400454CA, 2, 0x1000  # linux/if_tun.h

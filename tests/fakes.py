@@ -26,9 +26,9 @@ from fenceline.faults import FaultControl
 from fenceline.fencing.bmc import BmcMode
 from fenceline.guest.ssh import Result
 from fenceline.journal.journal import Journal
-from fenceline.machines.image import GuestImage
+from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.protocol import AgentStream, Power
-from fenceline.machines.rules import BridgeRules
+from fenceline.machines.network.bridge_rules import BridgeRules
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool

@@ -25,7 +25,7 @@ ALLOWED = {
     "harness/fenceline/faults/clock.py": "scripts that are put into a guest",
     "harness/fenceline/machines/doctor/host_info.py": "the age of files on the host",
     "harness/fenceline/machines/virtual/calendar.py": "whether a machine runs away is seen by the host's time",
-    "harness/fenceline/machines/sockets.py": "the kernel stamps with the wall clock",
+    "harness/fenceline/machines/network/sockets.py": "the kernel stamps with the wall clock",
 }
 
 

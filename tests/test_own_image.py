@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.machines.apt import read_host, release_sources
+from fenceline.machines.image.apt import read_host_sources, release_sources
 
 IMAGE = os.environ.get("FENCELINE_OWN_IMAGE", "")
 FEATURE = '''\
@@ -49,7 +49,7 @@ def test_nodes_run_an_image_that_we_did_not_make(tmp_path):
     image = Path(IMAGE)
     if IMAGE == "make":
         image = tmp_path / "trixie.raw"
-        subprocess.run([Path(__file__).with_name("own_image.sh"), image, *release_sources("trixie", read_host())],
+        subprocess.run([Path(__file__).with_name("own_image.sh"), image, *release_sources("trixie", read_host_sources())],
                        check=True, timeout=3600)
     (tmp_path / "own.feature").write_text(FEATURE.format(image=image))
     done = subprocess.run([sys.executable, "-m", "pytest", "--driver=libvirt", "-q", "own.feature",

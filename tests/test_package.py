@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.machines.image import recipe_key
+from fenceline.machines.image.guest_image import recipe_key
 from tests.scenario.test_plugin import CONFTEST
 
 CHECKOUT = Path(__file__).resolve().parents[1]
@@ -114,7 +114,7 @@ def test_the_command_works(home, project, words, said):
 
 def test_the_guest_image_is_that_of_the_checkout(home, project):
     """Or else everybody would build it a second time."""
-    done = run(home / "bin" / "python", "-c", "from fenceline.machines.image import recipe_key; print(recipe_key())",
+    done = run(home / "bin" / "python", "-c", "from fenceline.machines.image.guest_image import recipe_key; print(recipe_key())",
                cwd=project)
     assert done.stdout.strip() == recipe_key()
 

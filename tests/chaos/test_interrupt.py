@@ -15,7 +15,7 @@ import pytest
 
 from fenceline.core.interrupts import uninterrupted
 from fenceline.host import rootless
-from fenceline.machines.image import find_image
+from fenceline.machines.image.guest_image import find_image
 from tests.chaos.test_fleet_tls import running_fleet
 from tests.chaos.test_full_disk import FAKE_FENCELINE, PLAN
 from tests.chaos.test_hypervisor import PASSES, uri  # noqa: F401

@@ -5,7 +5,7 @@ import pytest
 from fenceline.cluster.guests import Guests, changes
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
-from fenceline.machines.image import GuestImage
+from fenceline.machines.image.guest_image import GuestImage
 from fenceline.model.guest import Guest
 from fenceline.model.load import load_topology
 from tests.fakes import fake_image

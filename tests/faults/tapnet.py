@@ -7,7 +7,7 @@ import select
 import threading
 import time
 
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.model.addressing import address
 from tests.clocks import PATIENCE
 from tests.fabrics import arp_answer, open_tap

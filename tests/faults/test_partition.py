@@ -11,7 +11,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
 from fenceline.faults.flap import Phases
-from fenceline.machines.frames import Watch
+from fenceline.machines.network.measurement import Watch
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.fencing.bmc import BmcMode, BmcRack
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import bmc_address
 from fenceline.model.load import load_topology

@@ -256,7 +256,7 @@ def test_what_is_missing_on_a_bare_host_is_installed_by_bootstrap():
 def test_the_real_host_is_looked_at_quickly():
     before = os.times()
     # without the probe of KVM, which is tried once per boot
-    found = examine(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.kvm])
+    found = examine(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.check_kvm])
     assert format_report(found)
     assert sum(os.times()[:4]) - sum(before[:4]) < 3  # s of CPU time: a busy host may let it wait for that
 

@@ -20,7 +20,7 @@ from fenceline.journal import reap as module
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.journal.reap import reap, reap_journal
 from fenceline.host import process
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology
 from tests.clocks import PATIENCE, eventually
 

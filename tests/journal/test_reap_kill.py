@@ -22,7 +22,7 @@ import pytest
 from fenceline.journal.journal import Journal
 from fenceline.journal.reap import reap
 from fenceline.host import process
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology
 from tests.clocks import PATIENCE, eventually
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.errors import HostError
-from fenceline.machines import apt
-from fenceline.machines.apt import AptSource, debian_source, parse_sources, read_host, release_sources
+from fenceline.machines.image import apt
+from fenceline.machines.image.apt import AptSource, debian_source, parse_sources, read_host_sources, release_sources
 
 ONE_LINE = "# main\ndeb [arch=amd64 signed-by=/k.gpg] http://m.test/debian bookworm main contrib # x\ndeb-src x y z\n"
 DEB822 = """Types: deb
@@ -77,6 +77,6 @@ def test_a_host_without_updates_has_none_for_its_guests(monkeypatch, tmp_path):
 
 
 def test_the_mirror_may_be_named(monkeypatch):
-    monkeypatch.setattr(apt, "host_sources", list)
-    monkeypatch.setenv(apt.MIRROR, "http://named.test/debian")
-    assert debian_source(read_host()).uri == "http://named.test/debian"
+    monkeypatch.setattr(apt, "host_source_files", list)
+    monkeypatch.setenv(apt.MIRROR_VARIABLE, "http://named.test/debian")
+    assert debian_source(read_host_sources()).uri == "http://named.test/debian"

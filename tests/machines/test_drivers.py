@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import HostError
-from fenceline.machines import drivers, image
+from fenceline.machines import drivers; from fenceline.machines.image.guest_image import guest_image
 from fenceline.machines.drivers import DRIVERS, make_driver, driver_names, resolve_driver_name
 from fenceline.machines.libvirt import kvm
 
@@ -25,7 +25,7 @@ def plug_in(monkeypatch):
 
 @pytest.fixture
 def no_kvm(monkeypatch):
-    monkeypatch.setattr(image, "find_image", lambda: None)
+    monkeypatch.setattr(guest_image, "find_image", lambda: None)
 
 
 def test_the_shipped_ones_come_through_the_registry():
@@ -37,7 +37,7 @@ def test_uml_is_taken_where_kvm_does_not_work_and_libvirt_where_it_does(monkeypa
     assert resolve_driver_name("auto") == "uml"
     assert resolve_driver_name("auto", "qemu:///system") == "libvirt"
     assert resolve_driver_name("uml", "qemu:///system") == "uml"
-    monkeypatch.setattr(image, "find_image", lambda: "an image")
+    monkeypatch.setattr(guest_image, "find_image", lambda: "an image")
     for works, chosen in ((True, "libvirt"), (False, "uml")):
         monkeypatch.setattr(kvm, "kvm_usable", lambda image, works=works: (works, ""))
         assert resolve_driver_name("auto") == chosen

@@ -24,7 +24,7 @@ from fenceline.faults.base import FaultControl
 from fenceline.host import rootless
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.host import namespace
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.host.namespace import remove_namespace
 from fenceline.model.addressing import address, mac
 from fenceline.model.load import load_topology

@@ -17,10 +17,10 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.host.sandbox import Sandbox
-from fenceline.machines import image, rootfs
-from fenceline.machines.image import ImageError, find_image, recipe_key
+from fenceline.machines.image import rootfs
+from fenceline.machines.image.guest_image import ImageError, find_image, recipe_key
 from fenceline.machines.kinds import DRIVERS
-from fenceline.machines.rootfs import read_packages
+from fenceline.machines.image.rootfs import read_packages
 from fenceline.machines.uml import kernel as uml_kernel
 from fenceline.machines.uml.kernel import UmlKernelError
 from fenceline.model.guest import Guest
@@ -45,21 +45,21 @@ def finished(cache: Path, key: str) -> Path:
 def test_cache_dir_prefers_its_own_variable(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "xdg"))
     monkeypatch.delenv("FENCELINE_CACHE", raising=False)
-    assert image.cache_dir() == tmp_path / "xdg" / "fenceline"
+    assert guest_image.cache_dir() == tmp_path / "xdg" / "fenceline"
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "own"))
-    assert image.cache_dir() == tmp_path / "own"
+    assert guest_image.cache_dir() == tmp_path / "own"
 
 
 def test_a_disk_of_ones_own_is_taken_as_it_is(tmp_path):
     disk = tmp_path / "mine.img"
     for begins, form in ((b"QFI\xfb\0\0\0\3", "qcow2"), (b"\xeb\x63\x90", "raw")):
         disk.write_bytes(begins)
-        found = image.ensure_image(print, Guest(image=str(disk)))
+        found = guest_image.ensure_image(print, Guest(image=str(disk)))
         assert found.boots_itself and found.facts["format"] == form and found.versions() == {}
     with pytest.raises(ImageError, match="packages can't be laid over"):
-        image.ensure_image(print, Guest(image=str(disk), debs=("x.deb",)))
+        guest_image.ensure_image(print, Guest(image=str(disk), debs=("x.deb",)))
     with pytest.raises(ImageError, match="No such file.*that boots by itself"):
-        image.ensure_image(print, Guest(image=str(tmp_path / "none")))
+        guest_image.ensure_image(print, Guest(image=str(tmp_path / "none")))
     with pytest.raises(ValueError, match="packages: nothing is laid over a disk of your own"):
         Guest(image="x", packages=("nginx",))
     assert Guest(image="x").merged_over(Guest(packages=("nginx",))) == Guest(image="x") == Guest().merged_over(Guest(image="x"))
@@ -68,9 +68,9 @@ def test_a_disk_of_ones_own_is_taken_as_it_is(tmp_path):
 
 def test_key_follows_the_recipe(monkeypatch, tmp_path):
     copy = tmp_path / "recipe"
-    shutil.copytree(image.RECIPE, copy)
+    shutil.copytree(guest_image.RECIPE, copy)
     before = recipe_key()
-    monkeypatch.setattr(image, "RECIPE", copy)
+    monkeypatch.setattr(guest_image, "RECIPE", copy)
     assert recipe_key() == before
     with (copy / "packages.txt").open("a") as out:
         out.write("# one more line\n")
@@ -96,18 +96,18 @@ def test_a_bad_package_line_is_named():
 
 
 def test_recipe_lists_each_package_once():
-    got = read_packages((image.RECIPE / "packages.txt").read_text())
+    got = read_packages((guest_image.RECIPE / "packages.txt").read_text())
     names = got.install + got.extract
     assert len(set(names)) == len(names)
     assert {"pacemaker", "heartbeat", "open-iscsi"} <= set(got.install)
 
 
 def test_a_release_has_packages_in_the_place_of_the_recipes(monkeypatch, tmp_path):
-    asked, newer = rootfs.packages_of("bookworm").install, rootfs.packages_of("trixie").install
+    asked, newer = rootfs.packages_for("bookworm").install, rootfs.packages_for("trixie").install
     assert [one for one in asked if one not in newer] == ["fence-agents"]
     agents, python = sorted(set(newer) - set(asked), reverse=True)
     assert agents.startswith("~n^fence-agents-") and python == "python3-pacemaker"
-    assert newer[newer.index(agents) - 1] == "haproxy" and rootfs.packages_of("sid").install == newer
+    assert newer[newer.index(agents) - 1] == "haproxy" and rootfs.packages_for("sid").install == newer
     before = recipe_key(Guest(release="trixie"))
     shutil.copytree(rootfs.RELEASES, tmp_path / "releases")
     monkeypatch.setattr(rootfs, "RELEASES", tmp_path / "releases")
@@ -115,19 +115,19 @@ def test_a_release_has_packages_in_the_place_of_the_recipes(monkeypatch, tmp_pat
     for wrong in ("nothing-of-the-recipe other", "corosync"):
         (tmp_path / "releases/trixie.txt").write_text(f"# c\n{wrong}\n")
         with pytest.raises(ImageError, match=f"trixie.txt: '{wrong}'"):
-            rootfs.packages_of("trixie")
+            rootfs.packages_for("trixie")
     assert recipe_key(Guest(release="trixie")) != before
 
 
 def test_no_mirror_is_written_into_the_recipe():
-    texts = [p.read_text() for p in image.RECIPE.rglob("*") if p.is_file()]
+    texts = [p.read_text() for p in guest_image.RECIPE.rglob("*") if p.is_file()]
     assert not [t for t in texts if "http://" in t or "https://" in t]
 
 
 def test_a_finished_image_is_found_at_once(cache):
     assert find_image() is None
     folder = finished(cache, recipe_key())
-    got = image.ensure_image(progress=pytest.fail)  # who builds one says so
+    got = guest_image.ensure_image(progress=pytest.fail)  # who builds one says so
     assert got.rootfs == folder / "rootfs.ext4"
     assert uml_kernel.kernel_in(got).seccomp
 
@@ -141,10 +141,10 @@ def test_a_half_made_image_is_not_found(cache):
 def test_a_build_removes_what_an_interrupted_one_left(cache, monkeypatch):
     left = cache / "images" / "build-old"
     left.mkdir(parents=True)
-    monkeypatch.setattr(image, "_check_host", lambda store: None)
-    monkeypatch.setattr(image, "_build", lambda key, guest, store, progress: "built")
+    monkeypatch.setattr(guest_image, "_check_host", lambda store: None)
+    monkeypatch.setattr(guest_image, "_build", lambda key, guest, store, progress: "built")
     said: list[str] = []
-    assert image.ensure_image(said.append) == "built"
+    assert guest_image.ensure_image(said.append) == "built"
     assert not left.exists()
     assert "build-old" in said[0]
 
@@ -154,9 +154,9 @@ def test_what_is_mounted_in_a_stale_folder_is_never_removed(cache, monkeypatch):
     precious = left / "root/dev/shm/precious"
     precious.parent.mkdir(parents=True)
     precious.touch()
-    monkeypatch.setattr(image, "_mounts_below", lambda folder: [precious.parent])
+    monkeypatch.setattr(guest_image, "_mounts_below", lambda folder: [precious.parent])
     with pytest.raises(ImageError, match="umount .*dev/shm"):
-        image._remove_stale(cache / "images", lambda _: None)
+        guest_image._remove_stale(cache / "images", lambda _: None)
     assert precious.exists()
 
 
@@ -166,19 +166,19 @@ def test_mounts_are_found_only_below_the_folder(monkeypatch, tmp_path):
     real = Path.read_text
     monkeypatch.setattr(Path, "read_text", lambda self, *a, **k: "\n".join(lines)
                         if str(self) == "/proc/self/mountinfo" else real(self, *a, **k))
-    assert image._mounts_below(tmp_path / "b") == [tmp_path / "b/x/deep", tmp_path / "b/x"]
-    assert image._mounts_below(tmp_path / "b c") == [tmp_path / "b c"]
+    assert guest_image._mounts_below(tmp_path / "b") == [tmp_path / "b/x/deep", tmp_path / "b/x"]
+    assert guest_image._mounts_below(tmp_path / "b c") == [tmp_path / "b c"]
 
 
 def test_the_second_builder_waits_and_takes_the_first_ones_image(cache, monkeypatch):
     store = cache / "images"
     store.mkdir(parents=True)
-    monkeypatch.setattr(image, "_build", lambda *_: pytest.fail("built twice"))
+    monkeypatch.setattr(guest_image, "_build", lambda *_: pytest.fail("built twice"))
     said: list[str] = []
     with (store / "lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         got: list = []
-        second = threading.Thread(target=lambda: got.append(image.ensure_image(said.append)))
+        second = threading.Thread(target=lambda: got.append(guest_image.ensure_image(said.append)))
         second.start()
         eventually(lambda: said, "it to wait")
         finished(cache, recipe_key())
@@ -189,24 +189,24 @@ def test_the_second_builder_waits_and_takes_the_first_ones_image(cache, monkeypa
 
 def test_too_little_space_is_one_clear_message(cache, monkeypatch):
     usage = namedtuple("usage", "total used free")
-    monkeypatch.setattr(image.shutil, "disk_usage", lambda p: usage(10, 9, 2**30))
-    monkeypatch.setattr(image.shutil, "which", lambda *a, **k: "/bin/true")
+    monkeypatch.setattr(guest_image.shutil, "disk_usage", lambda p: usage(10, 9, 2**30))
+    monkeypatch.setattr(guest_image.shutil, "which", lambda *a, **k: "/bin/true")
     with pytest.raises(ImageError, match=r"1\.0 GiB free .* 6 GiB needed") as raised:
-        image.ensure_image(lambda _: None)
+        guest_image.ensure_image(lambda _: None)
     assert "\n" not in str(raised.value)
 
 
 def test_a_missing_tool_is_named_with_its_package(cache, monkeypatch):
-    monkeypatch.setattr(image.shutil, "which", lambda tool, **_: None if tool == "mmdebstrap" else "/bin/x")
+    monkeypatch.setattr(guest_image.shutil, "which", lambda tool, **_: None if tool == "mmdebstrap" else "/bin/x")
     with pytest.raises(ImageError, match="apt-get install mmdebstrap"):
-        image.ensure_image(lambda _: None)
+        guest_image.ensure_image(lambda _: None)
 
 
 def test_an_unusable_cache_is_one_clear_message(tmp_path, monkeypatch):
     (tmp_path / "file").touch()
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "file"))
     with pytest.raises(ImageError, match="FENCELINE_CACHE"):
-        image.ensure_image(lambda _: None)
+        guest_image.ensure_image(lambda _: None)
 
 
 @pytest.mark.parametrize(
@@ -221,17 +221,17 @@ def test_an_unusable_cache_is_one_clear_message(tmp_path, monkeypatch):
 def test_a_failed_build_is_explained(tmp_path, log, message):
     path = tmp_path / "log"
     path.write_text(log)
-    assert message in rootfs._explain(1, log, path)
+    assert message in rootfs._failure_message(1, log, path)
 
 
 def test_progress_says_stages_and_remembers_the_first_error():
     said: list[str] = []
-    watch = rootfs._Stages(said.append)
+    watch = rootfs._BuildProgress(said.append)
     for line in ("I: extracting archives...", "Unpacking x", "E: broken", "E: setup failed"):
         watch.line(line)
     watch.tick()
     assert [s.split(" s ", 1)[1] for s in said] == ["extracting archives", "still extracting archives"]
-    assert watch.last_error == "E: broken"
+    assert watch.first_error == "E: broken"
 
 
 def test_an_interrupted_build_ends_its_children(tmp_path):
@@ -241,7 +241,7 @@ def test_an_interrupted_build_ends_its_children(tmp_path):
     def stop(_: str) -> None:
         raise Stop
 
-    watch = rootfs._Stages(stop)
+    watch = rootfs._BuildProgress(stop)
     lock = tmp_path / "lock"
     lock.touch()
     script = f"flock {lock} sh -c \"echo 'I: begun...'; sleep 60\""
@@ -264,14 +264,14 @@ def test_no_kernel_at_all_is_one_clear_message(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def built() -> image.GuestImage:
+def built() -> guest_image.GuestImage:
     found = find_image()
     if found is None:
         pytest.skip("no image of this recipe in the cache")
     return found
 
 
-def inside(found: image.GuestImage, request: str) -> str:
+def inside(found: guest_image.GuestImage, request: str) -> str:
     """Ask debugfs about the image's file system, without mounting it."""
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     tool = shutil.which("debugfs", path=path)
@@ -313,9 +313,9 @@ def test_the_kernel_runs(built):
 
 def test_recipe_programs_are_valid():
     for name in ("overlay/usr/lib/fenceline/init", "customize.sh"):
-        subprocess.run(["sh", "-n", image.RECIPE / name], check=True)
+        subprocess.run(["sh", "-n", guest_image.RECIPE / name], check=True)
     for name in ("prune-modules", "make-initrd"):
-        text = (image.RECIPE / name).read_text()
+        text = (guest_image.RECIPE / name).read_text()
         compile(text, name, "exec", dont_inherit=True)
     assert sys.version_info >= (3, 11)
 
@@ -335,9 +335,9 @@ def test_what_a_guest_has_beside_makes_an_image_of_its_own_and_none_the_same(tmp
 
 def test_the_key_of_the_guest_that_all_have_stays():
     # who changes the recipe changes this, and everybody builds anew: what a guest may have beside must not
-    digest = image.hashlib.sha256(f"format {image.FORMAT} bookworm {image.ROOTFS_SIZE}\n".encode())
-    for path in image._recipe_files():
-        digest.update(f"{path.relative_to(image.RECIPE).as_posix()}\0{path.stat().st_size}\n".encode())
+    digest = guest_image.hashlib.sha256(f"format {guest_image.FORMAT} bookworm {guest_image.ROOTFS_SIZE}\n".encode())
+    for path in guest_image._recipe_files():
+        digest.update(f"{path.relative_to(guest_image.RECIPE).as_posix()}\0{path.stat().st_size}\n".encode())
         digest.update(path.read_bytes())
     assert recipe_key() == digest.hexdigest()[:16]
 
@@ -357,12 +357,12 @@ def test_what_a_guest_has_beside_is_laid_over_the_packages(tmp_path):
         (tmp_path / name).touch()
     guest = Guest(debs=(str(tmp_path),), files={"/etc/x": "text", "/usr/bin/y": "#!/bin/sh\n"}, run=("echo 'a b'",))
     layer = tmp_path / "layer"
-    before, after = rootfs._lay_out(layer, guest, read_packages("pacemaker\nextract pacemaker-remote\n"))
+    before, after = rootfs._prepare_layer(layer, guest, read_packages("pacemaker\nextract pacemaker-remote\n"))
     assert_shell(f"{before}\n{after}")
     assert (layer / "files/etc/x").read_text() == "text" and os.access(layer / "files/usr/bin/y", os.X_OK)
     assert 'fenceline-layer/pacemaker-remote"_*.deb' in before and "/fenceline-layer/*.deb" in before
     assert (layer / "run").read_text() == "set -eux\necho 'a b'\n" and "fenceline-run" in after
-    assert rootfs._lay_out(tmp_path / "none", Guest(), read_packages("")) == ("", "")
+    assert rootfs._prepare_layer(tmp_path / "none", Guest(), read_packages("")) == ("", "")
 
 
 @pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="needs dpkg-deb")

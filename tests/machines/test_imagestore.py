@@ -10,8 +10,8 @@ import sys
 import pytest
 
 from fenceline.cli.commands.host import image_prune
-from fenceline.machines.image import GuestImage, ImageError, recipe_key
-from fenceline.machines.imagestore import held, is_in_use, prune, survey
+from fenceline.machines.image.guest_image import GuestImage, ImageError, recipe_key
+from fenceline.machines.image.store import using_image, is_in_use, prune, list_images
 from fenceline.model.guest import Guest
 from tests.clocks import PATIENCE
 from tests.fakes import fake_image
@@ -32,14 +32,14 @@ def store(tmp_path, monkeypatch):
 
 
 def kept(wanted=()):
-    return {image.key: image.kept for image in survey(wanted)}
+    return {image.key: image.keep_reason for image in list_images(wanted)}
 
 
 def test_what_is_wanted_stays_and_the_rest_goes(store):
     store("new")
     store("old", guest={"release": "trixie"})
-    found = survey(["new"])
-    assert {(one.key, one.release, one.kept) for one in found} == {("new", "bookworm", "wanted here"),
+    found = list_images(["new"])
+    assert {(one.key, one.release, one.keep_reason) for one in found} == {("new", "bookworm", "wanted here"),
                                                                    ("old", "trixie", "")}
     assert all(one.size >= 4096 for one in found)
     assert [one.key for one in prune(found)] == ["old"]
@@ -48,8 +48,8 @@ def test_what_is_wanted_stays_and_the_rest_goes(store):
 
 def test_what_a_cluster_holds_is_never_removed(store):
     image = store("old")
-    found = survey([])
-    with held(image):
+    found = list_images([])
+    with using_image(image):
         assert kept() == {"old": "in use"}
         assert prune(found) == [] and image.rootfs.exists()  # looked at before it was taken into use
     assert kept() == {"old": ""} and [one.key for one in prune(found)] == ["old"]
@@ -69,9 +69,9 @@ def test_what_a_machine_has_open_that_outlived_its_cluster_is_in_use(store):
 def test_an_image_that_goes_before_it_is_held_is_one_clear_message(store):
     image = store("old")
     (image.rootfs.parent / "image.json").unlink()
-    with pytest.raises(ImageError, match="old was just pruned: try again"), held(image):
+    with pytest.raises(ImageError, match="old was just pruned: try again"), using_image(image):
         pass
-    with pytest.raises(ImageError, match="just pruned"), held(fake_image(image.folder.parent / "no")):
+    with pytest.raises(ImageError, match="just pruned"), using_image(fake_image(image.folder.parent / "no")):
         pass
 
 
@@ -79,7 +79,7 @@ def test_a_builder_and_a_pruner_take_turns(store):
     image = store("old")
     with (image.rootfs.parent.parent / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        code = "from fenceline.machines.imagestore import *; prune(survey([]))"
+        code = "from fenceline.machines.image.store import *; prune(survey([]))"
         with subprocess.Popen([sys.executable, "-c", code]) as pruner:
             with pytest.raises(subprocess.TimeoutExpired):
                 pruner.wait(2)

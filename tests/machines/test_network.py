@@ -7,9 +7,9 @@ import re
 
 import pytest
 
-from fenceline.machines.fabric import Fabric
-from fenceline.machines.network import HostNetworks, Networks, Router
-from fenceline.machines.sticky import StickyHost
+from fenceline.machines.network.fabric import Fabric
+from fenceline.machines.network.protocols import HostNetworks, Networks, Router
+from fenceline.machines.network.sticky_router import StickyRouter
 from fenceline.machines.virtual.fabric import VirtualFabric, VirtualRouter
 from tests.test_imports import MODULES
 
@@ -22,7 +22,7 @@ def methods(protocol):
 
 
 @pytest.mark.parametrize(("kind", "protocol"), [
-    (Fabric, HostNetworks), (VirtualFabric, Networks), (StickyHost, Router), (VirtualRouter, Router)])
+    (Fabric, HostNetworks), (VirtualFabric, Networks), (StickyRouter, Router), (VirtualRouter, Router)])
 def test_they_are_what_the_rest_asks_of_them(kind, protocol):
     wanted = methods(protocol)
     assert wanted and {name: list(inspect.signature(getattr(kind, name)).parameters) for name in wanted} == wanted

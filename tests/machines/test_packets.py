@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from fenceline.machines.packets import Packets, Shaping
+from fenceline.machines.network.packets import Packets, Shaping
 
 VIP = "10.0.0.9"
 

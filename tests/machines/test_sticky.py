@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from scapy.layers.l2 import ARP, Ether
 
-from fenceline.machines.sticky import StickyHost
+from fenceline.machines.network.sticky_router import StickyRouter
 from fenceline.model.load import load_topology
 from tests.clocks import PATIENCE, eventually
 from tests.fabrics import arp_answer, plugged, real_fabric, skip_unless
@@ -51,7 +51,7 @@ def world(tmp_path):
     skip_unless("ip")
     with real_fabric(load_topology(TOPOLOGY), tmp_path) as fabric, contextlib.ExitStack() as stack:
         cards = {node: Card(fabric, node, stack.enter_context(plugged(fabric, node, "service"))) for node in (A, B)}
-        router = StickyHost(fabric)
+        router = StickyRouter(fabric)
         stack.callback(router.close)
         router.create()
         with router.entered():
@@ -107,7 +107,7 @@ def test_forgetting_makes_it_ask_once(world):
 def test_nothing_is_left(tmp_path):
     skip_unless("ip")
     with real_fabric(load_topology(TOPOLOGY), tmp_path) as fabric:
-        router = StickyHost(fabric)
+        router = StickyRouter(fabric)
         router.create()
         assert "uplink0" in fabric.run(["ip", "-o", "link"])
         router.close()

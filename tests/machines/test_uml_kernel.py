@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.machines.debs import ToolError, private_apt
-from fenceline.machines.uml import kernel, proof
-from fenceline.machines.uml.kernel import fetch_uml_kernel, settle
-from fenceline.machines.uml.proof import MODULES, UmlKernelError, prove
+from fenceline.machines.image.debs import ToolError, private_apt
+from fenceline.machines.uml import kernel; from fenceline.machines.uml import verification
+from fenceline.machines.uml.kernel import fetch_uml_kernel, relocate_kernel
+from fenceline.machines.uml.verification import MODULES, UmlKernelError, verify_kernel
 from tests.fakes import fake_image
 
 BOOTS = 'echo "Linux version 9.9"; case "$*" in *seccomp=on*) echo "seccomp ... OK";; esac; echo "VFS: no root"'
@@ -32,7 +32,7 @@ def made(folder: Path, does: str = BOOTS, modules: tuple[str, ...] = MODULES, ve
 
 @pytest.mark.parametrize(("does", "seccomp"), [(BOOTS, True), (PTRACE, False)])
 def test_one_that_boots_is_good(tmp_path, does, seccomp):
-    assert prove(made(tmp_path, does), tmp_path / "modules", tmp_path / "log") is seccomp
+    assert verify_kernel(made(tmp_path, does), tmp_path / "modules", tmp_path / "log") is seccomp
     assert "Linux version 9.9" in (tmp_path / "log").read_text()
 
 
@@ -41,7 +41,7 @@ def test_one_that_boots_is_good(tmp_path, does, seccomp):
     ({"config": ""}, "no vector network cards")])
 def test_one_that_is_not_good_is_said(tmp_path, changes, words):
     with pytest.raises(UmlKernelError, match=words):
-        prove(made(tmp_path, **changes), tmp_path / "modules", tmp_path / "log")
+        verify_kernel(made(tmp_path, **changes), tmp_path / "modules", tmp_path / "log")
 
 
 @pytest.mark.parametrize(("told", "words"), [
@@ -63,7 +63,7 @@ def world(tmp_path, monkeypatch):
     """Debian's newest does ``newest``, and the host has none of its own; gives a function that fetches."""
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(kernel, "HOST_BINARY", tmp_path / "none")
-    monkeypatch.setattr(kernel, "_point", lambda *_: None)
+    monkeypatch.setattr(kernel, "_set_library_path", lambda *_: None)
     said: list[str] = []
 
     def fetch(newest: str, version: str):
@@ -71,7 +71,7 @@ def world(tmp_path, monkeypatch):
             made(out, newest, version=version)
             (out / "lib").mkdir()
             return f"{version}um1"
-        monkeypatch.setattr(kernel, "_newest", take)
+        monkeypatch.setattr(kernel, "_from_unstable", take)
         out = tmp_path / f"out-{version}"
         return fetch_uml_kernel(out, out, tmp_path / "log", said.append), out
     fetch.said = said
@@ -94,7 +94,7 @@ def test_a_newer_one_that_does_not_boot_is_passed_over_for_the_last_that_did(wor
 
 
 def test_where_none_is_good_all_reasons_are_said(world, monkeypatch):
-    monkeypatch.setattr(proof, "BOOT_LIMIT", 0.2)
+    monkeypatch.setattr(verification, "BOOT_TIMEOUT_S", 0.2)
     with pytest.raises(UmlKernelError, match="unstable: .*does not boot.*kept: none was good.*host: .*user-mode-linux"):
         world(PANICS, "9.9.1")
 
@@ -105,11 +105,11 @@ def test_a_kernel_whose_cache_was_moved_finds_its_library_again(tmp_path):
     (place / "lib").mkdir(parents=True)
     shutil.copy(shutil.which("true"), place / "linux.uml")
     subprocess.run(["patchelf", "--set-interpreter", "/gone/lib/ld-linux-x86-64.so.2", place / "linux.uml"], check=True)
-    settle(image)  # it has no library of its own
+    relocate_kernel(image)  # it has no library of its own
     for name in ("ld-linux-x86-64.so.2", "libc.so.6"):
         shutil.copy(Path("/lib/x86_64-linux-gnu") / name, place / "lib")
     with pytest.raises(OSError):
         subprocess.run([place / "linux.uml"])
-    settle(image)
+    relocate_kernel(image)
     assert subprocess.run([place / "linux.uml"]).returncode == 0
     assert sorted(path.name for path in place.iterdir()) == ["lib", "linux.uml"]

@@ -10,8 +10,8 @@ import pytest
 
 from fenceline.cli.commands import host
 from fenceline.core.errors import HostError
-from fenceline.machines import debs
-from fenceline.machines.debs import ToolError
+from fenceline.machines.image import debs
+from fenceline.machines.image.debs import ToolError
 from fenceline.machines.drivers import ensure_driver_kernel
 from fenceline.machines.virtual import build
 from fenceline.machines.virtual.build import KernelBuildError
@@ -88,14 +88,14 @@ def test_the_first_use_compiles_it_and_only_for_machines_that_need_it(monkeypatc
 
 
 def test_who_waits_is_told_how_far_it_is(monkeypatch, tmp_path):
-    monkeypatch.setattr(debs, "TICK", 0.01)
+    monkeypatch.setattr(debs, "PROGRESS_INTERVAL_S", 0.01)
     log, told = tmp_path / "log", tmp_path / "told"
 
     def meanwhile():
         if build.compiled_files(log) == 2:
             told.touch()
     debs.run_logged(["timeout", "60", "sh", "-c", "echo '  CC      a.o'; echo '  AR      a.a'; echo '  CC      b.o'; "
-                     f"until [ -e {told} ]; do sleep 0.01; done"], log, "compiling", meanwhile=meanwhile)
+                     f"until [ -e {told} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
 
 
 def test_too_little_room_is_said(monkeypatch):

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import HostError
-from fenceline.machines import tcpdump
-from fenceline.machines.tcpdump import Tcpdump
+from fenceline.machines.network import tcpdump
+from fenceline.machines.network.tcpdump import Tcpdump
 from fenceline.observe.capture import Capture
 from tests.clocks import eventually
 from tests.fabrics import plugged, real_fabric
@@ -21,7 +21,7 @@ from tests.judge import logs
 
 def test_where_the_fabric_can_capture_nothing_nothing_is_captured(tmp_path, monkeypatch):
     monkeypatch.setattr(shutil, "which", lambda name: None)
-    assert not Tcpdump.is_there()
+    assert not Tcpdump.is_available()
     capture = Capture(SimpleNamespace(capture=lambda *what: None), logs.topology())
     assert not capture.start(tmp_path / "captures")
     capture.stop()

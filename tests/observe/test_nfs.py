@@ -7,7 +7,7 @@ import struct
 
 import pytest
 
-from fenceline.machines.tcp import Segment
+from fenceline.machines.network.tcp_stream import Segment
 from fenceline.model.load import load_topology
 from fenceline.model.topology import Filesystem
 from fenceline.model.verdict import Verdict

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from scapy.layers.l2 import ARP, Ether
 
-from fenceline.machines.sockets import stamp_of
+from fenceline.machines.network.sockets import kernel_timestamp_ns
 from fenceline.model.load import load_topology
 from fenceline.observe.wire import ArpClaim, Throttle, WireObserver, dissect, who_has
 from tests.clocks import PATIENCE, eventually, now_ns
@@ -71,12 +71,12 @@ def test_only_news_is_logged():
 def test_kernel_stamps_become_monotonic():
     first, earlier, second = now_ns(), time.time_ns() - 300_000_000, now_ns()
     data = struct.pack("qq", *divmod(earlier, 1_000_000_000))
-    stamp = stamp_of([(socket.SOL_SOCKET, 35, data)])
+    stamp = kernel_timestamp_ns([(socket.SOL_SOCKET, 35, data)])
     assert first - 301_000_000 < stamp < second - 299_000_000
-    assert second <= stamp_of([]) <= now_ns()
+    assert second <= kernel_timestamp_ns([]) <= now_ns()
     # a stamp from the future, after a step of the wall clock: not later than now
     future = struct.pack("qq", *divmod(time.time_ns() + 10_000_000_000, 1_000_000_000))
-    assert stamp_of([(socket.SOL_SOCKET, 35, future)]) <= now_ns()
+    assert kernel_timestamp_ns([(socket.SOL_SOCKET, 35, future)]) <= now_ns()
 
 
 @pytest.fixture

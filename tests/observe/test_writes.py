@@ -9,8 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.clock import HOST_CLOCK
-from fenceline.machines.sockets import TcpTo
-from fenceline.machines.tcp import Segment, dissect
+from fenceline.machines.network.sockets import TcpTo
+from fenceline.machines.network.tcp_stream import Segment, dissect
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog

@@ -10,8 +10,8 @@ import pytest
 
 from fenceline.core.places import cache_dir
 from fenceline.daemons.virtual_machine.program import program
-from fenceline.machines import image
-from fenceline.machines.rootfs import ROOTFS_SIZE
+from fenceline.machines.image.guest_image import guest_image
+from fenceline.machines.image.rootfs import ROOTFS_SIZE
 from fenceline.machines.virtual import build
 from fenceline.machines.virtual.seeded import seeded_library
 
@@ -32,7 +32,7 @@ def truncate(path):
 @pytest.mark.parametrize(("name", "has_sizes"), [
     ("initrd", True), ("uml/linux.uml", True), ("rootfs.ext4", False), ("vmlinuz", False), ("uml/lib/libc.so", False)])
 def test_a_truncated_image_is_built_again(name, has_sizes, cache, monkeypatch):
-    folder = cache / "images" / image.recipe_key()
+    folder = cache / "images" / guest_image.recipe_key()
     (folder / "uml/lib").mkdir(parents=True)
     for binary in ("uml/linux.uml", "uml/lib/libc.so"):
         shutil.copy(ELF, folder / binary)
@@ -41,11 +41,11 @@ def test_a_truncated_image_is_built_again(name, has_sizes, cache, monkeypatch):
     os.truncate(folder / "rootfs.ext4", ROOTFS_SIZE)
     sizes = {"sizes": {"initrd": len(BZIMAGE)}} if has_sizes else {}
     (folder / "image.json").write_text(json.dumps({"key": folder.name, **sizes}))
-    monkeypatch.setattr(image, "_check_host", lambda store: None)
-    monkeypatch.setattr(image, "_build", lambda *_: "built")
-    assert image.ensure_image(print).folder == folder
+    monkeypatch.setattr(guest_image, "_check_host", lambda store: None)
+    monkeypatch.setattr(guest_image, "_build", lambda *_: "built")
+    assert guest_image.ensure_image(print).folder == folder
     truncate(folder / name)
-    assert image.ensure_image(print) == "built"
+    assert guest_image.ensure_image(print) == "built"
 
 
 @pytest.mark.parametrize(("name", "record"), [("linux", {}), ("config", {"sizes": {"config": 11}})])
@@ -62,7 +62,7 @@ def test_a_truncated_kernel_is_not_found(name, record, cache):
 
 def test_a_truncated_copy_for_qemu_is_made_again(tmp_path):
     pytest.importorskip("libvirt")
-    from fenceline.machines.libvirt.run import base_image
+    from fenceline.machines.libvirt.support import base_image
 
     (tmp_path / "rootfs.ext4").write_bytes(BZIMAGE)
     truncate(base_image(tmp_path / "rootfs.ext4"))

@@ -28,8 +28,8 @@ from fenceline.cluster.access import write_access
 from fenceline.cluster.builder import Plan, Secrets
 from fenceline.core.errors import FencelineError
 from fenceline.daemons import tables
-from fenceline.machines import rootfs
-from fenceline.machines.image import ensure_image, recipe_key
+from fenceline.machines.image import rootfs
+from fenceline.machines.image.guest_image import ensure_image, recipe_key
 from fenceline.model import documents
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_topology, merged
 from fenceline.scenario.run import Run
@@ -210,7 +210,7 @@ def build(topology, output):
         if guest.image:
             ensure_image(print, guest)
             continue
-        script = rootfs._lay_out(output / f"layer-{number}", guest, rootfs.PackageList((), ()))
+        script = rootfs._prepare_layer(output / f"layer-{number}", guest, rootfs.PackageList((), ()))
         assert TOKEN not in str(script) + str(guest.packages) + guest.release
         if guest.debs:
             recipe_key(guest)

@@ -11,8 +11,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.core.trust import ALLOW_PATH
 from fenceline.daemons import tables
 from fenceline.guest.seed import Seed
-from fenceline.machines import rootfs
-from fenceline.machines.image import ImageError, ensure_image
+from fenceline.machines.image import rootfs
+from fenceline.machines.image.guest_image import ImageError, ensure_image
 from fenceline.model.declared_daemons import DAEMONS
 from fenceline.model.guest import Guest
 from fenceline.model.load import TopologyError, load_with_overrides, load_topology
@@ -58,7 +58,7 @@ def test_the_writers_refuse_what_did_not_pass_the_model(tmp_path, host):
         make_disk(tmp_path / "disk.raw", 2**23, "ext4", "www", {"../host/secret": "overwritten"})
     guest = Guest().model_copy(update={"files": {"/../../host/secret": "overwritten"}})
     with pytest.raises(FencelineError):
-        rootfs._lay_out(tmp_path / "layer", guest, rootfs.PackageList((), ()))
+        rootfs._prepare_layer(tmp_path / "layer", guest, rootfs.PackageList((), ()))
     assert (host / "secret").read_text() == SECRET
 
 

@@ -24,8 +24,8 @@ from fenceline.guest.foreign import seed_foreign
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import KEY_BYTES, KeyPair, Session, make_key, write_private_key
 from fenceline.journal.journal import Journal, open_entries, state_dir
-from fenceline.machines.image import GuestImage
-from fenceline.machines.network import Networks
+from fenceline.machines.image.guest_image import GuestImage
+from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Driver, MachineSpec, Nic
 from fenceline.model.addressing import management_address
 from fenceline.model.daemon import DAEMON_KINDS

@@ -30,7 +30,7 @@ from fenceline.fencing.progress import is_being_fenced
 from fenceline.guest.ssh import Session
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.drivers import make_driver, make_fabric, needs_network, ensure_driver_kernel
-from fenceline.machines.imagestore import held
+from fenceline.machines.image.store import using_image
 from fenceline.machines.protocol import DriverContext, Machine, Power
 from fenceline.model.topology import Topology
 from fenceline.observe.capture import Capture
@@ -110,7 +110,7 @@ class Cluster:
         topology = self.topology
         self.guests = Guests(topology, self.options.debs, self.progress)
         for image in self.guests.all_images():
-            self._undo.enter_context(held(image))
+            self._undo.enter_context(using_image(image))
         self.guests.check(topology, self.options.driver)
         ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
@@ -283,7 +283,7 @@ class Cluster:
     def baseline(self) -> None:
         """Writes what is the case into a log that has just begun: power, mounts, addresses, quorum. The router, which
         may have missed a move between two scenarios, begins anew too."""
-        self.router.forget()
+        self.router.flush_neighbours()
         for node, machine in self.machines.items():
             if machine.power() is Power.OFF:
                 self.log.record("machine", node, "power.off", {"baseline": True, "why": "baseline"})

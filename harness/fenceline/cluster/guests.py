@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator, Sequence
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.daemons.tables import has_database
-from fenceline.machines.image import GuestImage, ensure_image
+from fenceline.machines.image.guest_image import GuestImage, ensure_image
 from fenceline.machines.kinds import DRIVERS, BootsDisks, BootsOwnKernel, kinds_with
-from fenceline.machines.rootfs import deb_files
+from fenceline.machines.image.rootfs import deb_files
 from fenceline.model.guest import Guest
 from fenceline.model.topology import Topology
 

@@ -12,8 +12,8 @@ from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
-from fenceline.machines.frames import Watch
-from fenceline.machines.packets import Drop, Packets
+from fenceline.machines.network.measurement import Watch
+from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import device
 from fenceline.model.impact import Impact
 
@@ -29,7 +29,7 @@ STRANGER_MAC = "02:fe:0b:ad:ca:fe"
 _ANNOUNCE = 1.0  # s between two gratuitous ARPs of a stranger
 _LISTENS = 0.1  # s for which he waits for a question
 _HEARD_OUT = 2.5  # s for which it is listened for announcements: an owner makes three, a second apart
-_ASKED_AGAIN = 2.0  # s after which a client's host asks anew for the owner of an address (see machines/fabric.py)
+_ASKED_AGAIN = 2.0  # s after which a client's host asks anew for the owner of an address (see machines/network/fabric.py)
 
 
 @dataclass(frozen=True)
@@ -140,7 +140,7 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
         vip, network = self._vip(cluster)
         topology = cluster.topology
         cards = [(node, network) for node in topology.nodes_in(network)]
-        cluster.fabric.drop(self._table, [Drop(_announcements(vip), cards)])
+        cluster.fabric.drop_packets(self._table, [Drop(_announcements(vip), cards)])
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         vip, network = self._vip(cluster)
@@ -155,7 +155,7 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
         watches = [Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_announcements(vip))
                    for node in others]
         heard = sum(fabric.count_frames(watches, _HEARD_OUT, announce))
-        _, dropped = fabric.dropped(self._table)
+        _, dropped = fabric.drop_counts(self._table)
         if heard or not dropped:
             raise FaultError(f"not confirmed: {dropped} announcements of {vip} dropped, {heard} heard")
         return {"dropped": dropped, "heard": heard}

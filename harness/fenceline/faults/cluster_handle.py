@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from fenceline.core.errors import FencelineError
     from fenceline.guest.ssh import Session
     from fenceline.journal.journal import Journal
-    from fenceline.machines.network import Networks
+    from fenceline.machines.network.protocols import Networks
     from fenceline.machines.protocol import Machine
     from fenceline.model.topology import Topology
     from fenceline.observe.log import EventLog

@@ -17,7 +17,7 @@ from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText
 from fenceline.judge.replicas import SPLIT_BRAIN
-from fenceline.machines.packets import Drop, Packets
+from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.storage.drbd import resources as drbd
@@ -111,7 +111,7 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         topology, fabric = cluster.topology, cluster.fabric
         network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
         cards = [(node, network) for node in topology.cluster_nodes]
-        fabric.drop(self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)])
+        fabric.drop_packets(self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)])
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         one = settings(cluster, self.resource)

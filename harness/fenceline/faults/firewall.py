@@ -13,7 +13,7 @@ from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Networks, Nodes, Service
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
-from fenceline.machines.packets import counted
+from fenceline.machines.network.packets import parse_nft_counters
 from fenceline.model import common_impacts
 from fenceline.model.addressing import address, device
 from fenceline.model.impact import Impact
@@ -54,7 +54,7 @@ class _Rules(GuestFault):
 
     def _kept_out(self, cluster: ClusterHandle) -> dict[str, int]:
         """How many packets each rule has kept out."""
-        return counted(self._run(cluster, f"nft -j list counters table ip {self._table}"))
+        return parse_nft_counters(self._run(cluster, f"nft -j list counters table ip {self._table}"))
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         return f"! nft list table ip {self._table} >/dev/null 2>&1 || nft delete table ip {self._table}"

@@ -17,7 +17,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.faults.sampling_error import SIGMAS, by_chance, enough
 from fenceline.faults.traffic import NodeTraffic
 from fenceline.guest.ping import Ping, parse_ping, ping_command
-from fenceline.machines.packets import Shaping
+from fenceline.machines.network.packets import Shaping
 from fenceline.model import packet_impacts
 from fenceline.model.addressing import address, device
 from fenceline.model.impact import Impact
@@ -91,7 +91,7 @@ class _Netem(NodeTraffic):
         shown = self._shows(ping)
         if shown is None:
             raise FaultError(f"not confirmed: {asks} pinged {asked}: {ping}")
-        whose = "host" if cluster.fabric.is_of_host else "switch"
+        whose = "host" if cluster.fabric.is_on_host else "switch"
         return {**shown, "pings": ping.sent, "netem": f"of the {whose}, on what the node receives" if at_port
                 else "of the guest, on what it sends"}
 

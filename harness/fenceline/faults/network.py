@@ -18,7 +18,7 @@ from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Secon
 from fenceline.faults.step_text import StepText, StepContext, all_members
 from fenceline.faults.sampling_error import by_chance, enough
 from fenceline.guest.ping import ping_command
-from fenceline.machines.packets import Drop, Packets
+from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
@@ -237,14 +237,14 @@ class PacketDrop(BridgeRule, OnCluster):
         if self.network not in topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(topology.networks)}")
         cards = [(node, self.network) for node in topology.nodes_in(self.network)]
-        fabric.drop(self._table, [Drop(self._match(topology), cards)], self.percent)
+        fabric.drop_packets(self._table, [Drop(self._match(topology), cards)], self.percent)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         total = dropped = 0
 
         def is_enough() -> bool:
             nonlocal total, dropped
-            total, dropped = cluster.fabric.dropped(self._table)
+            total, dropped = cluster.fabric.drop_counts(self._table)
             return total >= self._enough
         with contextlib.suppress(Timeout):
             poll_until(cluster.clock, is_enough, _LISTEN, "packets")

@@ -14,7 +14,7 @@ from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.hang import process_ages
 from fenceline.faults.step_text import StepText
-from fenceline.machines.packets import Drop, Packets
+from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model import common_impacts
 from fenceline.model.addressing import management_address
 from fenceline.model.impact import Impact
@@ -138,7 +138,7 @@ class NfsHang(BridgeRule, _ServerFault):
     def inject(self, cluster: ClusterHandle) -> None:
         server = self._server(cluster)
         ports = ((nfs.PORT, nfs.PORT),)
-        cluster.fabric.drop(self._table, [
+        cluster.fabric.drop_packets(self._table, [
             Drop(Packets("tcp", ports, sender=True),
                  [(server, network) for network in cluster.topology.networks_of(server)]),
             Drop(Packets("tcp", ports))])

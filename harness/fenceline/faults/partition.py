@@ -15,7 +15,7 @@ from fenceline.faults.bridge_rule import BridgeRule, table_of
 from fenceline.faults.parameters import NODE, Groups, Networks, Node, Percent
 from fenceline.faults.step_text import StepText, StepContext
 from fenceline.faults.sampling_error import by_chance
-from fenceline.machines.frames import Watch
+from fenceline.machines.network.measurement import Watch
 from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
@@ -82,7 +82,7 @@ class _LostLinks(BridgeRule, OnCluster):
         return found
 
     def inject(self, cluster: ClusterHandle) -> None:
-        cluster.fabric.lose(self._table, self._ports(cluster), self._percent)
+        cluster.fabric.drop_frames(self._table, self._ports(cluster), self._percent)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """Between machines that run, by what is lost. One that is off says nothing and hears nothing: that the rule is

@@ -14,7 +14,7 @@ from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Count, Pinged
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
-from fenceline.machines.packets import Drop, Packets
+from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.impact import Impact
 
@@ -188,7 +188,7 @@ class PingLost(BridgeRule):
         return topology.stack.ping_loss_timeout_s
 
     def inject(self, cluster: ClusterHandle) -> None:
-        cluster.fabric.drop(self._table, [Drop(Packets("ping", to=self._address(cluster)))])
+        cluster.fabric.drop_packets(self._table, [Drop(Packets("ping", to=self._address(cluster)))])
 
     def _answered(self, cluster: ClusterHandle) -> dict[str, int]:
         """How many of four pings each running member got an answer to."""

@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from fenceline.faults.base import FAULTS
 from fenceline.faults.compatibility import environment_needs
 from fenceline.machines.doctor.host_info import HostInfo
-from fenceline.machines.image import GuestImage
+from fenceline.machines.image.guest_image import GuestImage
 
 #: The Debian package that provides each program.
 PACKAGES = {"ipmitool": "ipmitool", "uml_mconsole": "uml-utilities", "tc": "iproute2", "nft": "nftables"}

@@ -13,7 +13,7 @@ from fenceline.faults.network import PacketDrop, running_in
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
-from fenceline.machines.packets import Drop, Packets, Shaping
+from fenceline.machines.network.packets import Drop, Packets, Shaping
 from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
@@ -221,7 +221,7 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         if self.network not in cluster.topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
         cards = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
-        cluster.fabric.drop(self._table, [Drop(Packets(above=self.size), cards)])
+        cluster.fabric.drop_packets(self._table, [Drop(Packets(above=self.size), cards)])
 
     def _pings(self, cluster: ClusterHandle) -> tuple[str, int, int]:
         """Who was asked by whom, and how many small and big packets came back."""

@@ -15,7 +15,7 @@ from fenceline.core.clock import Task
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.wait import Deadline
 from fenceline.fencing.ipmi import FAILED, NOT_IN_THIS_STATE, OK, Answer, Endpoint
-from fenceline.machines.network import Networks
+from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Machine, Power
 from fenceline.model.addressing import bmc_address
 from fenceline.model.event import Event

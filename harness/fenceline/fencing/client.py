@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
 from fenceline.core.errors import HostError, Timeout
-from fenceline.machines.network import Networks
+from fenceline.machines.network.protocols import Networks
 from fenceline.model.addressing import bmc_address
 from fenceline.model.fencing import BMC_USER
 
@@ -53,7 +53,7 @@ def ask_bmc(cluster: Asked, node: str, *command: str, patience: float = 1.0) -> 
     words = ["ipmitool", "-I", "lanplus", "-H", str(bmc_address(cluster.topology, node)), "-U", BMC_USER, "-E", "-v",
              "-N", f"{max(1, round(patience))}", "-R", "2", "chassis", *command]
     begun = cluster.clock.now()
-    run = _on_host if cluster.fabric.is_of_host else _in_guest
+    run = _on_host if cluster.fabric.is_on_host else _in_guest
     done = run(cluster, node, words, 2 * patience + _MARGIN)
     seconds = cluster.clock.now() - begun
     if done is None:

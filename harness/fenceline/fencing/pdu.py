@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from fenceline.core.clock import Task
 from fenceline.core.errors import HostError
 from fenceline.fencing import snmp
-from fenceline.machines.network import Networks
+from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Machine, Power
 from fenceline.model.addressing import pdu_address
 from fenceline.model.topology import Topology

@@ -16,8 +16,8 @@ if TYPE_CHECKING:  # keep imports light: every pytest run loads this module for 
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.journal.journal import Journal
-    from fenceline.machines.image import GuestImage
-    from fenceline.machines.network import Networks
+    from fenceline.machines.image.guest_image import GuestImage
+    from fenceline.machines.network.protocols import Networks
     from fenceline.machines.protocol import Driver, DriverContext
     from fenceline.model.topology import Topology
 

@@ -16,7 +16,7 @@ from fenceline.core.registry import Registry
 
 if TYPE_CHECKING:
     from fenceline.journal.journal import Journal
-    from fenceline.machines.fabric import Fabric
+    from fenceline.machines.network.fabric import Fabric
     from fenceline.model.topology import Topology
 
 #: All driver kinds by name: see ``fenceline.machines.drivers.DriverKind``.
@@ -39,7 +39,7 @@ class RealTimeKind:
         Raises:
             HostError: If a network sets ``line``, because a bridge has no configurable latency or bandwidth.
         """
-        from fenceline.machines.fabric import Fabric
+        from fenceline.machines.network.fabric import Fabric
         for name, network in topology.networks.items():
             if network.line is not None:
                 raise HostError(f"networks.{name}.line: only a network in virtual time has a configurable latency and bandwidth: try another --driver, or the faults packet-delay and rate-limit")

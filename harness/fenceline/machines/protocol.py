@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from fenceline.core.clock import HOST_CLOCK, Clock
-from fenceline.machines.image import GuestImage
+from fenceline.machines.image.guest_image import GuestImage
 
 if TYPE_CHECKING:
     from fenceline.guest.seed import Seed
@@ -189,7 +189,7 @@ class DriverContext:
     """Everything a driver needs from its cluster. ``listener`` receives power events, timestamped by ``clock``."""
 
     image: GuestImage
-    fabric: "Fabric"  # noqa: F821, UP037 - importing fenceline.machines.fabric here would create a cycle
+    fabric: "Fabric"  # noqa: F821, UP037 - importing fenceline.machines.network.fabric here would create a cycle
     journal: "Journal"  # noqa: F821, UP037
     listener: PowerListener
     folder: Path

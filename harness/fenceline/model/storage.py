@@ -48,7 +48,7 @@ class WireProtocol:
 
     Attributes:
         port: The TCP port of the storage host.
-        follow: Creates the decoder for one TCP connection (see ``fenceline.machines.tcp``).
+        follow: Creates the decoder for one TCP connection (see ``fenceline.machines.network.tcp_stream``).
         disk: Returns the name of the disk that a decoded message changes, or None.
     """
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import HostError
-from fenceline.machines.network import Networks
+from fenceline.machines.network.protocols import Networks
 from fenceline.model.topology import Topology
 
 SIZE = 8  # million bytes of a file; the last two are kept

@@ -13,7 +13,7 @@ import struct
 from collections.abc import Callable
 
 from fenceline.core.errors import HostError, Timeout
-from fenceline.machines.network import Sockets
+from fenceline.machines.network.protocols import Sockets
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.observe.askers import ASKERS

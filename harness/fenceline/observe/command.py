@@ -8,7 +8,7 @@ import subprocess
 
 from fenceline.core.trust import ALLOW_PATH
 from fenceline.host.sandbox import Sandbox
-from fenceline.machines.network import HostNetworks
+from fenceline.machines.network.protocols import HostNetworks
 from fenceline.host.process import signal_group
 from fenceline.observe.dialogue import Answer
 

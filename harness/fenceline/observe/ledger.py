@@ -11,7 +11,7 @@ import socket
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from fenceline.machines.network import Sockets
+from fenceline.machines.network.protocols import Sockets
 from fenceline.model.topology import Topology
 from fenceline.observe.appends import Appends
 from fenceline.observe.ledger_http import HttpWriter

@@ -15,7 +15,7 @@ from typing import Any
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import HostError
-from fenceline.machines.network import Networks
+from fenceline.machines.network.protocols import Networks
 from fenceline.observe.log import EventLog
 
 READ = selectors.EVENT_READ

@@ -18,9 +18,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from fenceline.machines.frames import BROADCAST
-from fenceline.machines.network import Networks
-from fenceline.machines.sockets import ArpFrames
+from fenceline.machines.network.measurement import BROADCAST
+from fenceline.machines.network.protocols import Networks
+from fenceline.machines.network.sockets import ArpFrames
 from fenceline.model.addressing import harness_address, node_of_mac
 from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Topology

@@ -9,9 +9,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from fenceline.machines.network import Networks
-from fenceline.machines.sockets import TcpTo
-from fenceline.machines.tcp import Followed, Segment, dissect
+from fenceline.machines.network.protocols import Networks
+from fenceline.machines.network.sockets import TcpTo
+from fenceline.machines.network.tcp_stream import StreamParser, Segment, dissect
 from fenceline.model.addressing import address
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
@@ -80,7 +80,7 @@ class WriteObserver(TimedObserver):
         self._network = networks[0] if networks and self._wires else None
         self._nodes = {str(address(topology, node, self._network)): node for node in topology.cluster_nodes
                        if self._network in topology.networks_of(node)} if self._network else {}
-        self._streams: dict[tuple[str, int, int], Followed] = {}
+        self._streams: dict[tuple[str, int, int], StreamParser] = {}
         self._gatherer, self._segment = Gatherer(), log.segment
         self._frames: Any | None = None
 

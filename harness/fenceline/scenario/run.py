@@ -22,7 +22,7 @@ from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.judge.verdict import judge, judgement_to_json
 from fenceline.machines.drivers import DRIVERS
-from fenceline.machines.image import find_image, recipe_key
+from fenceline.machines.image.guest_image import find_image, recipe_key
 from fenceline.model.event import trace_hash
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Topology

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.core.code_hash import code_key
-from fenceline.machines.image import recipe_key
+from fenceline.machines.image.guest_image import recipe_key
 
 
 def identity() -> dict[str, str]:

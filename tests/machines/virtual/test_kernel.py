@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.guest.seed import Seed
-from fenceline.machines.image import find_image
+from fenceline.machines.image.guest_image import find_image
 from fenceline.machines.virtual.build import find_kernel
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.clock import EPOCH, STRETCH

@@ -10,9 +10,9 @@ import pytest
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import make_fault
 from fenceline.faults.address import STRANGER_MAC
-from fenceline.machines.frames import Watch
-from fenceline.machines.packets import Drop, Packets, Shaping
-from fenceline.machines.sockets import ArpFrames
+from fenceline.machines.network.measurement import Watch
+from fenceline.machines.network.packets import Drop, Packets, Shaping
+from fenceline.machines.network.sockets import ArpFrames
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.fabric import VirtualFabric
 from fenceline.machines.virtual.frames import HEADER, Frame

@@ -18,8 +18,8 @@ import pytest
 from fenceline.core.errors import ClusterError, HostError, MachineError, Timeout
 from fenceline.host import process
 from fenceline.machines.drivers import make_driver
-from fenceline.machines.frames import Watch
-from fenceline.machines.sockets import ArpFrames, TcpTo
+from fenceline.machines.network.measurement import Watch
+from fenceline.machines.network.sockets import ArpFrames, TcpTo
 from fenceline.machines.virtual import seeded, session, shell
 from fenceline.machines.virtual.capture import PcapFile
 from fenceline.machines.virtual.clock import VirtualClock

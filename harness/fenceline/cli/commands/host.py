@@ -23,8 +23,8 @@ def doctor(args: argparse.Namespace) -> int:
 
 def image_build(args: argparse.Namespace) -> int:
     """Builds the guest images of a topology, or the one that most have, unless they are cached."""
-    from fenceline.machines.image import ensure_image
-    from fenceline.machines.imagestore import size_of
+    from fenceline.machines.image.guest_image import ensure_image
+    from fenceline.machines.image.store import disk_usage
     from fenceline.model.guest import Guest
     from fenceline.model.load import load_topology
 
@@ -36,15 +36,15 @@ def image_build(args: argparse.Namespace) -> int:
     images = [ensure_image(say, over.merged_over(guest)) for guest in guests if not guest.image]
     for image in dict.fromkeys(images):
         print(f"path: {image.rootfs.parent}\nkey:  {image.key}\n"
-              f"size: {size_of(image.rootfs.parent) / 2**20:.0f} MiB")
+              f"size: {disk_usage(image.rootfs.parent) / 2**20:.0f} MiB")
     return 0
 
 
 def image_prune(args: argparse.Namespace) -> int:
     """Removes the images that neither this installation's recipe nor a topology of this project asks for."""
-    from fenceline.machines.image import recipe_key
-    from fenceline.machines.imagestore import prune, survey
-    from fenceline.machines.rootfs import ImageError
+    from fenceline.machines.image.guest_image import recipe_key
+    from fenceline.machines.image.store import prune, list_images
+    from fenceline.machines.image.rootfs import ImageError
     from fenceline.model.load import TopologyError, known_topologies, load_topology
 
     wanted = {recipe_key()}
@@ -54,13 +54,13 @@ def image_prune(args: argparse.Namespace) -> int:
         except (TopologyError, ImageError) as error:
             # who can't be read may want any of them
             raise HostError(f"nothing is removed: {error}") from error
-    found = survey(wanted)
+    found = list_images(wanted)
     removed = [] if args.dry_run else [image.key for image in prune(found)]
     for image in found:
-        state = image.kept or ("removed" if image.key in removed else "would go" if args.dry_run else "in use")
+        state = image.keep_reason or ("removed" if image.key in removed else "would go" if args.dry_run else "in use")
         day = datetime.fromtimestamp(image.used_ns / 1e9).astimezone().strftime("%Y-%m-%d")
         print(f"{image.key}  {image.release:<8}  {image.size / 2**20:5.0f} MiB  last used {day}  {state}")
-    freed = sum(image.size for image in found if not image.kept and (args.dry_run or image.key in removed))
+    freed = sum(image.size for image in found if not image.keep_reason and (args.dry_run or image.key in removed))
     print(f"{'would free' if args.dry_run else 'freed'}: {freed / 2**20:.0f} MiB of "
           f"{sum(image.size for image in found) / 2**20:.0f} MiB")
     return 0
@@ -68,7 +68,7 @@ def image_prune(args: argparse.Namespace) -> int:
 
 def image_path(args: argparse.Namespace) -> int:
     """Prints where the guest image is."""
-    from fenceline.machines.image import find_image, recipe_key
+    from fenceline.machines.image.guest_image import find_image, recipe_key
 
     image = find_image()
     if image is None:
@@ -89,7 +89,7 @@ def image_unit(args: argparse.Namespace) -> int:
 
 def image_key(args: argparse.Namespace) -> int:
     """Prints the key of the guest image of this installation."""
-    from fenceline.machines.image import recipe_key
+    from fenceline.machines.image.guest_image import recipe_key
 
     print(recipe_key())
     return 0

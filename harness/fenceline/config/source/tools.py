@@ -16,7 +16,7 @@ from typing import BinaryIO
 from fenceline.core.errors import FencelineError
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.host.sandbox import GIB, Sandbox, sandbox_problem
-from fenceline.machines.image import GuestImage, find_image, unpacked_programs
+from fenceline.machines.image.guest_image import GuestImage, find_image, unpacked_programs
 
 #: The folders that the tools write to. Each starts empty.
 _SCRATCH = tuple(map(Path, ("/mnt", "/run", "/var/log/crmsh", "/var/log/pacemaker", "/var/log/pcsd",

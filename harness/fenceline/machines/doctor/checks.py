@@ -17,7 +17,7 @@ from fenceline.core.trust import NO_SANDBOX
 from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.host.rootless import missing_capabilities
 from fenceline.journal.journal import state_dir
-from fenceline.machines.image import SPACE_NEEDED, recipe_key
+from fenceline.machines.image.guest_image import SPACE_NEEDED, recipe_key
 from fenceline.machines.kinds import BootsOwnKernel, kinds_with
 
 GIB = 2**30

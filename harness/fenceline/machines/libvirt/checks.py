@@ -1,4 +1,4 @@
-"""What libvirt's machines need of a host."""
+"""The host checks of the libvirt driver."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from fenceline.machines.libvirt.kvm import DEVICE, EMULATOR, kvm_usable
 _NAME = "libvirt"
 
 
-def kvm(host: HostInfo) -> Check:
-    """KVM makes QEMU machines fast; without it they are emulated."""
+def check_kvm(host: HostInfo) -> Check:
+    """Check whether KVM works. Without it, QEMU machines are emulated and slow."""
     if not host.exists(DEVICE):
         return Check("KVM", State.NOTE, "no /dev/kvm: QEMU machines are emulated (TCG), UML is faster")
     image = host.image()
     if image is None:
-        return Check("KVM", State.NOTE, "/dev/kvm is there; whether it works is tried when the image is there")
+        return Check("KVM", State.NOTE, "/dev/kvm exists; it can be tested once the guest image is built")
     if host.which(EMULATOR) is None:
-        return Check("KVM", State.NOTE, "/dev/kvm is there; whether it works is tried when QEMU is there")
-    usable, why = kvm_usable(image)
-    return Check("KVM", State.OK if usable else State.NOTE, why)
+        return Check("KVM", State.NOTE, "/dev/kvm exists; it can be tested once QEMU is installed")
+    usable, reason = kvm_usable(image)
+    return Check("KVM", State.OK if usable else State.NOTE, reason)
 
 
 CHECKS = (
     program_check("libvirtd", "libvirt-daemon", "runs QEMU machines", _NAME),
     program_check(EMULATOR, "qemu-system-x86", "runs QEMU machines", _NAME),
-    program_check("qemu-img", "qemu-utils", "makes QEMU machines' disks", _NAME),
-    kvm,
+    program_check("qemu-img", "qemu-utils", "creates the disks of QEMU machines", _NAME),
+    check_kvm,
 )

@@ -1,8 +1,8 @@
-"""A libvirtd of our own: started inside the fabric's namespace, seen and used by nobody else, gone without a trace.
+"""A private libvirtd that runs inside the fabric's namespace and leaves nothing behind.
 
-libvirtd run by root has its folders compiled in (/run/libvirt, /var/lib/libvirt, ...), where the host's own libvirtd
-and those of other runs would meet it. But `ip netns exec` gives it a mount namespace of its own anyway, so folders of
-ours are mounted over these there. The host sees none of that, except empty folders where it had none.
+When run by root, libvirtd uses fixed folders (/run/libvirt, /var/lib/libvirt, ...), which it would share with the
+host's libvirtd and with other runs. `ip netns exec` gives it a private mount namespace, so private folders are mounted
+over these. The only trace on the host is an empty mount point where the folder did not exist.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from fenceline.core.qemu import QEMU_CONF
 from fenceline.journal.journal import Journal
 from fenceline.host import process
 from fenceline.machines.console import last_lines
-from fenceline.machines.fabric import Fabric
+from fenceline.machines.network.fabric import Fabric
 from fenceline.machines.libvirt.sandboxed import ensure_wrapper
 
-#: What each program comes from.
+#: The Debian package of each required program.
 PACKAGES = {"libvirtd": "libvirt-daemon", "qemu-system-x86_64": "qemu-system-x86", "qemu-img": "qemu-utils"}
-START_LIMIT = 20.0  # seconds; it takes 50 ms
+START_TIMEOUT_S = 20.0  # it normally takes 50 ms
 _USER = "libvirt-qemu"
 
 _LIBVIRTD_CONF = """\
@@ -52,8 +52,10 @@ exec libvirtd -f /etc/libvirt/libvirtd.conf -p /run/libvirt/libvirtd.pid
 
 
 def require_programs() -> None:
-    """Raises:
-        HostError: something that the driver runs is not installed; says how to install all of it.
+    """Check that the driver's programs are installed.
+
+    Raises:
+        HostError: If any is missing. The message gives the command that installs all of them.
     """
     missing = [name for name in PACKAGES if shutil.which(name, path=search_path()) is None]
     if missing:
@@ -66,12 +68,11 @@ _loop: threading.Thread | None = None
 
 
 def ensure_event_loop() -> None:
-    """Starts the one thread of this process that libvirt's events are delivered in. To be called before the first
-    connection is opened; may be repeated."""
+    """Start this process's thread for libvirt events. Call it before opening a connection. Idempotent."""
     global _loop
     with _loop_lock:
         if _loop is None:
-            # errors come as exceptions: libvirt need not print them too
+            # Errors are raised as exceptions, so libvirt need not print them.
             libvirt.registerErrorHandler(lambda _context, _error: None, None)
             libvirt.virEventRegisterDefaultImpl()
             _loop = threading.Thread(target=_run_event_loop, name="libvirt-events", daemon=True)
@@ -85,10 +86,10 @@ def _run_event_loop() -> None:
 
 
 def open_connection(uri: str) -> libvirt.virConnect:
-    """A connection to ``uri`` whose events are delivered.
+    """Open a connection to ``uri`` that delivers events.
 
     Raises:
-        HostError: libvirt can't be reached there.
+        HostError: If libvirt cannot be reached there.
     """
     ensure_event_loop()
     try:
@@ -98,7 +99,7 @@ def open_connection(uri: str) -> libvirt.virConnect:
 
 
 class Libvirtd:
-    """A private libvirtd with all its files in ``folder``. Not usable before ``start``."""
+    """A private libvirtd with all its files in ``folder``. Call ``start`` first."""
 
     def __init__(self, fabric: Fabric, journal: Journal, folder: Path) -> None:
         self._fabric = fabric
@@ -106,21 +107,21 @@ class Libvirtd:
         self.folder = folder
         self._process: subprocess.Popen | None = None
         self._entries: list[int] = []
-        self._mounts = ""
+        self._mount_namespace = ""
         self._log = folder / "libvirtd.log"
-        #: What its domains name as their emulator; known after ``start``.
+        #: The emulator that its domains must name. It is set by ``start``.
         self.emulator: Path | None = None
 
     @property
     def uri(self) -> str:
-        """Where libvirt's clients find it."""
+        """The connection URI for libvirt clients."""
         return f"qemu+unix:///system?socket={self.folder}/run/libvirt-sock"
 
     def start(self) -> None:
-        """Returns when it answers.
+        """Start the daemon and wait for its socket.
 
         Raises:
-            HostError: a program is missing, or it does not start; with the end of its log.
+            HostError: If a program is missing or the daemon does not start. The detail has the end of its log.
         """
         require_programs()
         if len(str(self.folder / "run/libvirt-admin-sock")) > 107:  # sizeof(sockaddr_un.sun_path) - 1
@@ -128,27 +129,26 @@ class Libvirtd:
         self._entries.append(self._journal.begin("folder", path=str(self.folder)))
         cache = self._make_files()
         self.emulator = ensure_wrapper(Path(shutil.which("qemu-system-x86_64", path=search_path())), cache)
-        # libvirt takes a QEMU for alive until it is reaped, and gives its name to no other before
+        # Until a QEMU has been reaped, libvirt considers it alive and does not release its domain name.
         process.adopt_orphans()
         with self._log.open("ab") as log:
-            # `ip netns exec` and sh exec: the pid is libvirtd's. Its domains leave its session by themselves.
+            # `ip netns exec` and sh both exec, so the pid is libvirtd's. Its domains leave its session by themselves.
             self._process = subprocess.Popen(
                 self._fabric.command(["sh", "-c", _SCRIPT, "libvirtd", str(self.folder), str(cache)]),
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, cwd=self.folder,
-                # no system bus: it must not ask the host's systemd, firewalld or polkit for anything
+                # No system bus: it must not contact the host's systemd, firewalld or polkit.
                 env={"PATH": search_path(), "LANG": "C.UTF-8", "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/nonexistent"})
         pid = self._process.pid
         self._entries.append(self._journal.begin(
             "process", pid=pid, start_time=process.start_time(pid), group=False))
-        self._wait_until_it_answers()
-        self._mounts = os.readlink(f"/proc/{pid}/ns/mnt")
+        self._wait_for_socket()
+        self._mount_namespace = os.readlink(f"/proc/{pid}/ns/mnt")
 
-    def learn(self, connection: libvirt.virConnect, kind: str) -> None:
-        """Has it find out what QEMU can do for machines of ``kind``, where no run before did. ``libvirtError`` passes
-        through.
+    def probe_capabilities(self, connection: libvirt.virConnect, kind: str) -> None:
+        """Make libvirt probe QEMU's capabilities for the domain type ``kind``, unless an earlier run cached them.
 
-        It starts some for that, and waits up to 40 s for each that has ended and was not reaped: that is up to us, who
-        adopted them.
+        libvirt starts several QEMU processes for this, and waits up to 40 s for each one that has exited but was not
+        reaped. This process has adopted them, so it must reap them. ``libvirtError`` is not caught.
         """
         with process.reaping_orphans("qemu-system-x86_64"):
             connection.getDomainCapabilities(str(self.emulator), "x86_64", None, kind)
@@ -158,18 +158,18 @@ class Libvirtd:
             (self.folder / name).mkdir(parents=True, exist_ok=True)
         (self.folder / "etc/qemu.conf").write_text(QEMU_CONF)
         (self.folder / "etc/libvirtd.conf").write_text(_LIBVIRTD_CONF)
-        # it refuses to start without the user of its package libvirt-daemon-system, even if told to use root
+        # libvirtd refuses to start without the user from libvirt-daemon-system, even if configured to use root.
         for name, line in (("passwd", f"{_USER}:x:0:0::/nonexistent:/usr/sbin/nologin\n"),
                            ("group", f"{_USER}:x:0:\n")):
             text = Path("/etc", name).read_text()
             (self.folder / name).write_text(text if f"\n{_USER}:" in text else text.rstrip("\n") + "\n" + line)
-        # what QEMU can do takes seconds to find out, and is the same in the next run
+        # Probing QEMU's capabilities takes seconds, so the result is cached across runs.
         cache = cache_dir() / "libvirt"
         cache.mkdir(parents=True, exist_ok=True)
         return cache
 
-    def _wait_until_it_answers(self) -> None:
-        deadline = HOST_CLOCK.now() + START_LIMIT
+    def _wait_for_socket(self) -> None:
+        deadline = HOST_CLOCK.now() + START_TIMEOUT_S
         socket = self.folder / "run/libvirt-sock"
         while not socket.exists():
             if self._process.poll() is not None or HOST_CLOCK.now() > deadline:
@@ -177,10 +177,10 @@ class Libvirtd:
             HOST_CLOCK.sleep(0.01)
 
     def qemu_pid(self, domain: str) -> int:
-        """The pid of the process that libvirt started for ``domain``: the launcher, which leads QEMU's group.
+        """Return the pid of the process that libvirt started for ``domain``: the launcher, which leads QEMU's group.
 
         Raises:
-            MachineError: it has none.
+            MachineError: If the domain has no process.
         """
         path = self.folder / "run/qemu" / f"{domain}.pid"
         try:
@@ -189,17 +189,17 @@ class Libvirtd:
             raise MachineError(f"{domain} has no QEMU process: {path}: {error}", self.qemu_log(domain)) from error
 
     def qemu_log(self, domain: str) -> str:
-        """The end of what QEMU said of ``domain``, for an error's detail."""
+        """Return the end of QEMU's log for ``domain``, for an error's detail."""
         return last_lines(self.folder / "log/qemu" / f"{domain}.log", "log")
 
     def stop(self) -> None:
-        """Ends it and every process that it started, and removes its folder. May be repeated.
+        """Kill the daemon and every process that it started, and remove its folder. Idempotent.
 
         Raises:
-            MachineError: a process survives.
+            MachineError: If a process survives.
         """
         if self._process is not None:
-            process.signal_child(self._process, signal.SIGKILL)  # nothing that it could save is worth keeping
+            process.signal_child(self._process, signal.SIGKILL)  # it has no state worth saving
             self._process.wait()
             self._process = None
             self._kill_children()
@@ -208,13 +208,13 @@ class Libvirtd:
             self._journal.done(self._entries.pop())
 
     def _kill_children(self) -> None:
-        """Kills what libvirtd started and did not end, by the mount namespace that only it and they are in."""
+        """Kill the daemon's remaining descendants, which are identified by its private mount namespace."""
         process.kill_all(self._children, reap=True)
 
     def _children(self) -> list[int]:
-        found = []
+        pids = []
         for entry in os.listdir("/proc"):
             with contextlib.suppress(OSError):
-                if entry.isdigit() and self._mounts and os.readlink(f"/proc/{entry}/ns/mnt") == self._mounts:
-                    found.append(int(entry))
-        return found
+                if entry.isdigit() and self._mount_namespace and os.readlink(f"/proc/{entry}/ns/mnt") == self._mount_namespace:
+                    pids.append(int(entry))
+        return pids

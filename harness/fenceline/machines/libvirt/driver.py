@@ -1,4 +1,4 @@
-"""Machines from libvirt: QEMU with KVM where KVM really works, emulated (TCG) elsewhere."""
+"""The libvirt driver: QEMU with KVM where that works, and emulation (TCG) elsewhere."""
 
 from __future__ import annotations
 
@@ -20,21 +20,21 @@ from fenceline.machines.libvirt.daemon import Libvirtd, ensure_event_loop, open_
 from fenceline.machines.libvirt.domain import Hypervisor
 from fenceline.machines.libvirt.kvm import kvm_usable
 from fenceline.machines.libvirt.machine import LibvirtMachine
-from fenceline.machines.libvirt.run import Boot, Hypervisors
+from fenceline.machines.libvirt.support import Boot, HypervisorConnection
 from fenceline.machines.protocol import DriverContext, MachineSpec
 
-#: By what factor an emulated guest is slower than one with KVM, for deadlines.
+#: How many times slower an emulated guest is than one with KVM. Deadlines are stretched by this factor.
 EMULATION_SLOWDOWN = 5.0
 
 
 class LibvirtDriver:
-    """Makes libvirt machines; see ``protocol.Driver``.
+    """Creates libvirt machines; see ``protocol.Driver``.
 
-    Without ``uri`` a libvirtd of its own is started inside the fabric. The libvirt at a given ``uri`` must run
-    inside the fabric's namespace too, for that is where the machines' taps are.
+    Without ``uri``, a private libvirtd is started inside the fabric. A libvirt at a given ``uri`` must also run inside
+    the fabric's namespace, because the machines' taps are there.
 
     Raises:
-        HostError: libvirt or QEMU is not installed, or can't be reached.
+        HostError: If libvirt or QEMU is not installed or cannot be reached.
     """
 
     name = "libvirt"
@@ -49,7 +49,7 @@ class LibvirtDriver:
         self._clock = context.clock
         self._machines: dict[str, LibvirtMachine] = {}
         self._by_uuid: dict[str, LibvirtMachine] = {}
-        self._ends: queue.SimpleQueue[tuple[LibvirtMachine, Boot, str, int] | None] = queue.SimpleQueue()
+        self._stop_events: queue.SimpleQueue[tuple[LibvirtMachine, Boot, str, int] | None] = queue.SimpleQueue()
         self._daemon: Libvirtd | None = None
         self._connection: libvirt.virConnect | None = None
         self._callbacks: list[int] = []
@@ -62,20 +62,20 @@ class LibvirtDriver:
             self._connection = open_connection(uri or self._daemon.uri)
             kind = self._kind(context)
             if self._daemon is not None:
-                self._daemon.learn(self._connection, kind)
+                self._daemon.probe_capabilities(self._connection, kind)
             self.slowdown = EMULATION_SLOWDOWN if kind == "qemu" else 1.0
-            self._host = Hypervisors(context, self._connection, kind, uri or self._daemon.uri, self.slowdown,
+            self._host = HypervisorConnection(context, self._connection, kind, uri or self._daemon.uri, self.slowdown,
                                      self._daemon)
             for kind, listener in ((libvirt.VIR_DOMAIN_EVENT_ID_LIFECYCLE, self._on_lifecycle),
                                    (libvirt.VIR_DOMAIN_EVENT_ID_REBOOT, self._on_reboot)):
                 self._callbacks.append(self._connection.domainEventRegisterAny(None, kind, listener, None))
         except libvirt.libvirtError as error:
             self.close()
-            raise HostError(f"libvirt at {uri or 'our own daemon'}: {error}") from error
+            raise HostError(f"libvirt at {uri or 'the private daemon'}: {error}") from error
         except BaseException:
             self.close()
             raise
-        self._worker = threading.Thread(target=self._tell_ends, name="libvirt-ends", daemon=True)
+        self._worker = threading.Thread(target=self._dispatch_stop_events, name="libvirt-ends", daemon=True)
         self._worker.start()
 
     def _kind(self, context: DriverContext) -> Hypervisor:
@@ -84,10 +84,10 @@ class LibvirtDriver:
         return "kvm" if kvm_usable(context.image)[0] else "qemu"
 
     def seed(self, seed: Seed) -> None:
-        """Its machines need nothing of their own."""
+        """Do nothing: libvirt machines need no additions to their seed."""
 
     def session(self, node: str) -> None:
-        """By SSH."""
+        """Return None: commands run over SSH."""
 
     def create(self, spec: MachineSpec) -> LibvirtMachine:
         machine = LibvirtMachine(spec, self._host)
@@ -97,35 +97,34 @@ class LibvirtDriver:
 
     def _on_lifecycle(self, _connection: libvirt.virConnect, domain: libvirt.virDomain, event: int, _detail: int,
                       _opaque: object) -> None:
-        """In libvirt's event thread, which every wait for an event relies on: takes no lock, calls no libvirt."""
-        stamp = self._clock.now_ns()
+        """Queue a stop or crash. This runs in libvirt's event thread, so it must not take locks or call libvirt."""
+        stamp_ns = self._clock.now_ns()
         machine = self._by_uuid.get(domain.UUIDString())
-        run = machine.last if machine else None
-        if run is None:
+        boot = machine.last if machine else None
+        if boot is None:
             return
         if event == libvirt.VIR_DOMAIN_EVENT_STOPPED:
-            run.gone.set()
-            self._ends.put((machine, run, "crash", stamp))
+            boot.gone.set()
+            self._stop_events.put((machine, boot, "crash", stamp_ns))
         elif event == libvirt.VIR_DOMAIN_EVENT_CRASHED:
-            run.panicked.set()
-            self._ends.put((machine, run, "panic", stamp))
+            boot.panicked.set()
+            self._stop_events.put((machine, boot, "panic", stamp_ns))
 
     def _on_reboot(self, _connection: libvirt.virConnect, domain: libvirt.virDomain, _opaque: object) -> None:
-        """In libvirt's event thread, as above: the guest reset itself. Starting it again takes a thread of its own, as
-        the end of another machine must not wait for that."""
+        """Handle a guest's own reset. The restart gets a new thread, so that other machines' events are not delayed."""
         machine = self._by_uuid.get(domain.UUIDString())
-        if machine is not None and (run := machine.last) is not None:
-            threading.Thread(target=machine.reset_itself, args=(run,), name=f"reset-{machine.name}",
+        if machine is not None and (boot := machine.last) is not None:
+            threading.Thread(target=machine.handle_reset, args=(boot,), name=f"reset-{machine.name}",
                              daemon=True).start()
 
-    def _tell_ends(self) -> None:
-        while (end := self._ends.get()) is not None:
-            machine, run, why, stamp = end
-            machine.ended_by_itself(run, why, stamp)
+    def _dispatch_stop_events(self) -> None:
+        while (stop_event := self._stop_events.get()) is not None:
+            machine, boot, why, stamp_ns = stop_event
+            machine.handle_stop(boot, why, stamp_ns)
 
     def close(self) -> None:
-        """Powers every machine off and removes all that the driver made. May be repeated."""
-        with contextlib.ExitStack() as undo:  # runs all of it, last first, even if one step fails
+        """Power off all machines and remove everything that the driver created. Idempotent."""
+        with contextlib.ExitStack() as undo:  # runs every step in reverse order, even if one fails
             if self._daemon is not None:
                 undo.callback(self._daemon.stop)
             undo.callback(self._disconnect)
@@ -134,7 +133,7 @@ class LibvirtDriver:
 
     def _disconnect(self) -> None:
         if self._worker is not None:
-            self._ends.put(None)
+            self._stop_events.put(None)
             self._worker.join(5)
             self._worker = None
         if self._connection is not None:
@@ -146,10 +145,10 @@ class LibvirtDriver:
 
 
 def undefine_domain(uri: str, name: str, uuid: str) -> None:
-    """Stops and removes the domain ``name`` at ``uri``, if there is one and it has this ``uuid``.
+    """Stop and remove the domain ``name`` at ``uri``, if it exists and has this ``uuid``.
 
     Raises:
-        HostError: libvirt can't be reached there, or refuses.
+        HostError: If libvirt cannot be reached or refuses.
     """
     connection = open_connection(uri)
     try:

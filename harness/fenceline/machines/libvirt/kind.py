@@ -10,7 +10,7 @@ from fenceline.machines.kinds import DRIVERS, RealTimeKind
 if TYPE_CHECKING:
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
-    from fenceline.machines.image import GuestImage
+    from fenceline.machines.image.guest_image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
 
 _KERNEL_PACKAGE_PREFIX = "linux-image-"
@@ -28,7 +28,7 @@ class Libvirt(RealTimeKind):
 
     def preference(self, uri: str | None) -> int:
         from fenceline.host import rootless
-        from fenceline.machines.image import find_image
+        from fenceline.machines.image.guest_image import find_image
         from fenceline.machines.libvirt.kvm import kvm_usable
         if uri:
             return 2

@@ -1,8 +1,8 @@
-"""Whether KVM really runs a guest here.
+"""Tests whether KVM can really run a guest on this host.
 
-That /dev/kvm can be opened proves little: there are nested and para-virtual variants that make VMs and CPUs without
-complaint and then hang in the kernel's first milliseconds. So the guest image's own kernel is booted, for a few
-seconds, with no disk and no network, and the answer is kept until the host reboots.
+Opening /dev/kvm proves little: some nested and paravirtual variants create VMs and CPUs without error, and then hang in
+the kernel's first milliseconds. So the guest image's kernel is booted for a few seconds, without disk or network. The
+result is cached until the host reboots.
 """
 
 from __future__ import annotations
@@ -20,43 +20,45 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.places import cache_dir
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.host.sandbox import Sandbox, sandbox_problem
-from fenceline.machines.image import GuestImage
+from fenceline.machines.image.guest_image import GuestImage
 
 EMULATOR = "qemu-system-x86_64"
-#: Seconds that the kernel may take to its first line; a second where KVM works.
-PROBE_LIMIT = 10.0
+#: The time allowed until the kernel's first line. With working KVM it takes a second.
+PROBE_TIMEOUT_S = 10.0
 _FIRST_LINE = b"Linux version"
 DEVICE = Path("/dev/kvm")
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 def kvm_usable(image: GuestImage) -> tuple[bool, str]:
-    """Whether KVM boots ``image``'s kernel, and why (not). The first call on a host takes up to ``PROBE_LIMIT``
-    seconds; later ones read the answer from the cache."""
+    """Return whether KVM boots the kernel of ``image``, and the reason.
+
+    The first call on a host takes up to ``PROBE_TIMEOUT_S``. Later calls read the cached result.
+    """
     if not DEVICE.exists():
         return False, "there is no /dev/kvm: the CPU or the hypervisor above offers no virtualisation"
     if not os.access(DEVICE, os.R_OK | os.W_OK):
         return False, "/dev/kvm can't be opened: add the user to the group kvm"
     if image.boots_itself:
-        return True, "/dev/kvm can be opened; a disk that boots by itself has no kernel to try it with"
+        return True, "/dev/kvm can be opened; a bootable disk has no separate kernel to test it with"
     emulator = shutil.which(EMULATOR)
     if emulator is None:
         return False, f"{EMULATOR} is not installed: apt-get install qemu-system-x86"
     if sandbox_problem() and not NO_SANDBOX.is_given:
         return False, "it cannot be tried without the sandbox"
-    answer = cache_dir() / "kvm" / f"{_key(image.qemu_kernel, Path(emulator))}.json"
+    cache_file = cache_dir() / "kvm" / f"{_key(image.qemu_kernel, Path(emulator))}.json"
     with contextlib.suppress(OSError, ValueError, KeyError):
-        known = json.loads(answer.read_text())
-        return bool(known["usable"]), str(known["reason"])
-    usable, reason = probe([emulator, *_arguments(image.qemu_kernel)], PROBE_LIMIT,
+        cached = json.loads(cache_file.read_text())
+        return bool(cached["usable"]), str(cached["reason"])
+    usable, reason = probe([emulator, *_arguments(image.qemu_kernel)], PROBE_TIMEOUT_S,
                            Sandbox(cached=[image.qemu_kernel], devices=[DEVICE]))
-    with contextlib.suppress(OSError):  # an answer that can't be kept is asked for again
-        answer.parent.mkdir(parents=True, exist_ok=True)
-        for old in answer.parent.glob("*.json"):  # of earlier boots
+    with contextlib.suppress(OSError):  # if the result cannot be cached, the next call probes again
+        cache_file.parent.mkdir(parents=True, exist_ok=True)
+        for old in cache_file.parent.glob("*.json"):  # from earlier boots of the host
             old.unlink(missing_ok=True)
-        draft = answer.with_suffix(f".{os.getpid()}")
+        draft = cache_file.with_suffix(f".{os.getpid()}")
         draft.write_text(json.dumps({"usable": usable, "reason": reason}))
-        draft.replace(answer)
+        draft.replace(cache_file)
     return usable, reason
 
 
@@ -72,28 +74,27 @@ def _arguments(kernel: Path) -> list[str]:
             "-serial", "stdio"]
 
 
-def probe(command: list[str], limit: float, sandbox: Sandbox) -> tuple[bool, str]:
-    """Runs ``command`` in ``sandbox`` for at most ``limit`` seconds; whether a kernel's first line came, and why
-    (not)."""
+def probe(command: list[str], timeout_s: float, sandbox: Sandbox) -> tuple[bool, str]:
+    """Run ``command`` in ``sandbox`` for at most ``timeout_s``. Return whether a kernel started, and the reason."""
     with sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
-        seen, has_ended = _read_until(child.stdout.fileno(), _FIRST_LINE, HOST_CLOCK.now() + limit)
-    if _FIRST_LINE in seen:
+        output, has_ended = _read_until(child.stdout.fileno(), _FIRST_LINE, HOST_CLOCK.now() + timeout_s)
+    if _FIRST_LINE in output:
         return True, "KVM booted the guest image's kernel"
-    last = seen.decode(errors="replace").strip().splitlines()[-1:]
-    what = "QEMU fails with it" if has_ended else f"the guest image's kernel hangs with it ({limit:g} s)"
-    return False, (f"/dev/kvm is there, but {what}"
-                   + (f"; its last words: {last[0].strip()}" if last else ""))
+    last_line = output.decode(errors="replace").strip().splitlines()[-1:]
+    failure = "QEMU fails with it" if has_ended else f"the guest image's kernel hangs with it ({timeout_s:g} s)"
+    return False, (f"/dev/kvm is there, but {failure}"
+                   + (f"; its last output: {last_line[0].strip()}" if last_line else ""))
 
 
-def _read_until(fd: int, wanted: bytes, deadline: float) -> tuple[bytes, bool]:
-    """What came from ``fd`` until ``wanted`` or the ``deadline``, and whether it ended."""
-    seen = b""
+def _read_until(fd: int, marker: bytes, deadline: float) -> tuple[bytes, bool]:
+    """Read ``fd`` until ``marker`` or the ``deadline``. Return the data, and whether end of file was reached."""
+    output = b""
     with selectors.DefaultSelector() as selector:
         selector.register(fd, selectors.EVENT_READ)
-        while wanted not in seen and (left := deadline - HOST_CLOCK.now()) > 0:
-            if selector.select(left):
+        while marker not in output and (remaining_s := deadline - HOST_CLOCK.now()) > 0:
+            if selector.select(remaining_s):
                 chunk = os.read(fd, 65536)
                 if not chunk:
-                    return seen, True
-                seen += chunk
-    return seen, False
+                    return output, True
+                output += chunk
+    return output, False

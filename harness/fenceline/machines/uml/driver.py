@@ -1,4 +1,4 @@
-"""Machines from User-Mode Linux: each node a Linux kernel of its own, run as an ordinary process group."""
+"""The User-Mode Linux driver: each node is a Linux kernel that runs as an ordinary process group."""
 
 from __future__ import annotations
 
@@ -18,34 +18,37 @@ from fenceline.host.sandbox import Sandbox
 from fenceline.host import process
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import FileTail
-from fenceline.machines.image import GuestImage
+from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.protocol import AgentStream, DriverContext, FileStream, MachineSpec
-from fenceline.machines.uml.kernel import is_own_wanted, kernel_for, settle
+from fenceline.machines.uml.kernel import is_compiled_kernel_selected, kernel_for, relocate_kernel
 
-#: To measure it takes a kernel up to 0.2 s, and tells how busy the host was. It is for ``udelay``, on which no device
-#: of UML depends: about what a CPU of 2.4 GHz has.
+#: Preset, because calibration takes up to 0.2 s and depends on the host's load. Only ``udelay`` uses it, and no UML
+#: device depends on that. The value is typical of a 2.4 GHz CPU.
 _LOOPS_PER_JIFFY = 24_000_000
 
 
 class UmlMachine(MachineBase):
-    """One UML kernel; see ``protocol.Machine``. Cables are pulled on the switch's side: UML's vector transport knows no
-    carrier."""
+    """One UML kernel; see ``protocol.Machine``.
+
+    Cables are cut on the switch's side only, because UML's vector transport has no carrier detection.
+    """
 
     def __init__(self, spec: MachineSpec, context: DriverContext) -> None:
         super().__init__(spec, context)
         self._process: subprocess.Popen | None = None
         self._entry: int | None = None
-        self._stream: int | None = None
-        self._said: FileTail | None = None
-        self._written = spec.folder / "root.cow"  # over the image; UML makes it
-        # not in the machine's folder: the guest could replace it with a link there, which the next start would follow
+        self._agent_fd: int | None = None
+        self._console_tail: FileTail | None = None
+        self._cow_file = spec.folder / "root.cow"  # the copy-on-write layer over the image; UML creates it
+        # Keep it outside the machine's folder, where the guest could replace it with a link for the next start to
+        # follow.
         self._reset_script = write_reset_script(context.folder)
 
     def command(self, agent_pipe: int) -> list[str]:
-        """The command line of the kernel; ``agent_pipe`` is the file descriptor of the agent's serial line."""
+        """Return the kernel's command line. ``agent_pipe`` is the file descriptor for the agent's serial line."""
         spec, image = self.spec, self.image
-        disks = [f"ubd0={self._written},{image.rootfs}", f"ubd1r={spec.seed}"]
+        disks = [f"ubd0={self._cow_file},{image.rootfs}", f"ubd1r={spec.seed}"]
         disks += [f"ubd{number}={path}" for number, path in enumerate(spec.disks, start=2)]
         cards = [f"vec{number}:transport=tap,ifname={nic.tap},mac={nic.mac},depth=64,gro=1"
                  for number, nic in enumerate(spec.nics)]
@@ -57,7 +60,7 @@ class UmlMachine(MachineBase):
                 "net.ifnames=0", "panic=0", f"lpj={_LOOPS_PER_JIFFY}"]
 
     def _access(self) -> Sandbox:
-        """The machine's folder and disks, and the fabric, where its taps are."""
+        """Return the sandbox grants: the machine's folder and disks, and the fabric with its taps."""
         spec = self.spec
         return Sandbox(cached=[self.image.rootfs], writable=[spec.folder, spec.seed, *spec.disks],
                        devices=[Path("/dev/net/tun")], shares_network=True, workdir=spec.folder,
@@ -69,16 +72,17 @@ class UmlMachine(MachineBase):
             raise HostError(f"can't start {kernel}: {'not executable' if kernel.exists() else 'No such file'}")
         self._close_stream()
         read_end, write_end = os.pipe2(os.O_CLOEXEC)
-        # a pipe too full would stall the guest's console driver; the agent's bursts fit into a megabyte
+        # A full pipe would stall the guest's console driver. The agent's bursts fit into a megabyte.
         with contextlib.suppress(OSError):
             import fcntl
             fcntl.fcntl(read_end, fcntl.F_SETPIPE_SZ, 2**20)
         try:
             with self.spec.console.open("ab") as console:
-                self._said = FileTail(self.spec.console)
-                stamp = self.context.clock.now_ns()
-                # a fencing device starts us from a thread of the observers', which goes before all others; and of a
-                # kernel and its programs one runs at a time. A storage host starts few, and takes whichever CPU is free
+                self._console_tail = FileTail(self.spec.console)
+                stamp_ns = self.context.clock.now_ns()
+                # A fencing device calls this from a high-priority observer thread, and the kernel must not inherit that
+                # priority. Only one of a kernel's processes runs at a time, so they share one CPU. A storage host
+                # starts few processes and uses any free CPU.
                 cpu = contextlib.nullcontext() if self.spec.is_storage_host else process.on_one_cpu()
                 with process.ordinary_priority(), cpu:
                     self._process = start_kernel(
@@ -90,34 +94,34 @@ class UmlMachine(MachineBase):
             raise HostError(f"can't start {kernel}: {error.strerror}") from error
         finally:
             os.close(write_end)
-        self._stream = read_end
+        self._agent_fd = read_end
         pid = self._process.pid
         self._entry = self.context.journal.begin(
             "process", pid=pid, start_time=process.start_time(pid), group=True)
-        self.emit("power.on", stamp)
+        self.emit("power.on", stamp_ns)
         threading.Thread(target=self._watch, args=(self._process,), daemon=True,
                          name=f"uml-{self.name}").start()
 
-    def _watch(self, started: subprocess.Popen) -> None:
-        """Tells the listener when the kernel ends by itself: halted, panicked, or reset, and then starts it again."""
-        # not reaped before the lock is ours: its number, which is its group's, must stay nobody else's
-        while not process.wait_exit(started.pid, 3600):
+    def _watch(self, child: subprocess.Popen) -> None:
+        """Report a kernel that halts, panics or resets by itself, and restart it after a reset."""
+        # Do not reap it before taking the lock: its pid is also its group id, which must not be reused yet.
+        while not process.wait_exit(child.pid, 3600):
             pass
         with self.lock:
-            if self._process is not started:
+            if self._process is not child:
                 return
             with contextlib.suppress(MachineError):
-                process.kill_group(started.pid)  # children of a kernel that died
-            self._handle_kernel_exit(started.wait(), self._said)
+                process.kill_group(child.pid)  # children of a kernel that died
+            self._handle_kernel_exit(child.wait(), self._console_tail)
 
     def _has_power(self) -> bool:
         return self._process is not None
 
     def _cut_power(self) -> int:
         process.kill_group(self._process.pid)
-        stamp = self.context.clock.now_ns()
+        stamp_ns = self.context.clock.now_ns()
         self._process.wait()
-        return stamp
+        return stamp_ns
 
     def _clean_up_boot(self) -> None:
         self._process = None
@@ -126,7 +130,7 @@ class UmlMachine(MachineBase):
             self._entry = None
 
     def _replace_system(self, image: GuestImage) -> None:
-        self._written.unlink(missing_ok=True)
+        self._cow_file.unlink(missing_ok=True)
 
     def _suspend(self) -> None:
         process.stop_group(self._process.pid)
@@ -137,34 +141,34 @@ class UmlMachine(MachineBase):
     def panic(self) -> None:
         with self.lock:
             self._require_running()
-            said = self._sysrq("c")
-            # a kernel that panicked does not answer any more, so only its end tells that it did
+            reply = self._sysrq("c")
+            # A panicked kernel does not reply, so only its exit confirms the panic.
             if not process.wait_exit(self._process.pid, 10):
-                raise MachineError(f"{self.name} did not panic within 10 s: {said or 'no answer from uml_mconsole'}")
+                raise MachineError(f"{self.name} did not panic within 10 s: {reply or 'no answer from uml_mconsole'}")
             self._record_power_off("panic", self._cut_power())
 
     def _sysrq(self, letter: str) -> str:
         if not shutil.which("uml_mconsole", path=search_path()):
-            raise HostError("uml_mconsole is not installed: `fenceline doctor` says what installs it")
+            raise HostError("uml_mconsole is not installed: `fenceline doctor` shows how to install it")
         socket = self.spec.folder / self.name / "mconsole"
         try:
-            # in the sandbox: the guest may have replaced the socket with a link to one of the host's
-            done = Sandbox(readable=[self.spec.folder]).run(["uml_mconsole", str(socket), "sysrq", letter], timeout_s=3)
+            # Use the sandbox: the guest may have replaced the socket with a link to one of the host's.
+            result = Sandbox(readable=[self.spec.folder]).run(["uml_mconsole", str(socket), "sysrq", letter], timeout_s=3)
         except subprocess.TimeoutExpired:
             return ""
-        return done.stdout.strip()
+        return result.stdout.strip()
 
     def processes(self) -> tuple[int, ...]:
-        started = self._process
-        return () if started is None else (started.pid,)
+        child = self._process
+        return () if child is None else (child.pid,)
 
     def agent_stream(self) -> AgentStream | None:
-        return None if self._stream is None else FileStream(self._stream)
+        return None if self._agent_fd is None else FileStream(self._agent_fd)
 
     def _close_stream(self) -> None:
-        if self._stream is not None:
-            os.close(self._stream)
-            self._stream = None
+        if self._agent_fd is not None:
+            os.close(self._agent_fd)
+            self._agent_fd = None
 
     def close(self) -> None:
         self.power_off()
@@ -172,7 +176,7 @@ class UmlMachine(MachineBase):
 
 
 class UmlDriver:
-    """Makes UML machines; see ``protocol.Driver``."""
+    """Creates UML machines; see ``protocol.Driver``."""
 
     name = "uml"
     slowdown = 1.0
@@ -180,26 +184,26 @@ class UmlDriver:
     def __init__(self, context: DriverContext) -> None:
         self._context = context
         self._machines: list[UmlMachine] = []
-        self._is_own = is_own_wanted()
-        # ours boots in a second: a node would be back before a slow fencing device has said that it is gone
-        self.boot_time = 3.0 if self._is_own else 0.0
+        self._uses_compiled_kernel = is_compiled_kernel_selected()
+        # The compiled kernel boots in a second. A node would be back before a slow fencing device reports it as off.
+        self.boot_time = 3.0 if self._uses_compiled_kernel else 0.0
 
     def seed(self, seed: Seed) -> None:
-        """With Debian's kernel its machines need nothing of their own."""
-        if self._is_own:
+        """Prepare the guest for the compiled kernel. Debian's kernel needs nothing."""
+        if self._uses_compiled_kernel:
             seed_built_in(seed)
 
     def session(self, node: str) -> None:
-        """By SSH."""
+        """Return None: commands run over SSH."""
 
     def create(self, spec: MachineSpec) -> UmlMachine:
         machine = UmlMachine(spec, self._context)
         if all(machine.image != other.image for other in self._machines):
-            settle(machine.image)
+            relocate_kernel(machine.image)
         self._machines.append(machine)
         return machine
 
     def close(self) -> None:
-        """Powers every machine off."""
+        """Power off all machines."""
         for machine in self._machines:
             machine.close()

@@ -11,7 +11,7 @@ from fenceline.machines.kinds import DRIVERS, ImageKernel, RealTimeKind
 if TYPE_CHECKING:
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
-    from fenceline.machines.image import GuestImage
+    from fenceline.machines.image.guest_image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
 
 

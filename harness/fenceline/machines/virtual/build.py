@@ -22,8 +22,8 @@ from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
-from fenceline.machines.debs import ToolError, private_apt, run_logged
-from fenceline.machines.image import find_image, only_builder
+from fenceline.machines.image.debs import ToolError, private_apt, run_logged
+from fenceline.machines.image.guest_image import find_image, builder_lock
 from fenceline.machines.uml.kernel import kernel_in
 
 RECIPE = Path(__file__).with_name("kernel")
@@ -107,7 +107,7 @@ def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
     except OSError as error:
         raise KernelBuildError(
             f"can't use the cache {store}: {error.strerror}; set FENCELINE_CACHE to another folder") from error
-    with only_builder(store, progress, "the virtual machines' kernel"):
+    with builder_lock(store, progress, "the virtual machines' kernel"):
         if found := find_kernel():  # somebody else built it while we waited
             return found
         for left in store.glob(f"{_STALE}*"):
@@ -150,7 +150,7 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     configure(tree, log)
     progress(f"compiling with {_jobs()} jobs")
     run_logged(["make", "ARCH=um", f"-j{_jobs()}", *_NOWHERE, "linux"], log, "compiling the kernel", cwd=tree,
-               meanwhile=lambda: progress(f"compiled {compiled_files(log)} of some {_FILES} files"))
+               on_tick=lambda: progress(f"compiled {compiled_files(log)} of some {_FILES} files"))
     result = work / "result"
     result.mkdir()
     # the symbols stay, for gdb (`fenceline replay`)

@@ -12,7 +12,7 @@ from fenceline.guest.seed import Seed
 from fenceline.host import process
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import SOFTDOG_MESSAGE, FileTail
-from fenceline.machines.image import GuestImage
+from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.protocol import DriverContext, MachineSpec, Power
 from fenceline.machines.virtual.build import VirtualKernel
 from fenceline.machines.virtual.clock import VirtualClock

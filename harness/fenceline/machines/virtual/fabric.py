@@ -9,7 +9,7 @@ from pathlib import Path
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
-from fenceline.machines.sockets import Wanted
+from fenceline.machines.network.sockets import FrameFilter
 from fenceline.machines.virtual.capture import PcapFile
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.frames import Frame
@@ -27,7 +27,7 @@ _MANY = 12  # fewer machines seldom have work at the same time
 
 
 class VirtualFabric(SwitchRules):
-    """The networks of ``topology``; see ``fenceline.machines.network.Networks`` for what each method means."""
+    """The networks of ``topology``; see ``fenceline.machines.network.protocols.Networks`` for what each method means."""
 
     is_of_host = False
     namespace = ""  # none is made
@@ -95,7 +95,7 @@ class VirtualFabric(SwitchRules):
             raise HostError(f"no network of the virtual world has the address {own}") from None
         return UdpSocket(self.clock, host, own, port or host.new_port())
 
-    def frames(self, network: str, wanted: Wanted, node: str | None = None) -> FrameSocket:
+    def frames(self, network: str, wanted: FrameFilter, node: str | None = None) -> FrameSocket:
         return FrameSocket(self.clock, self.switches[network], self.hosts[network], wanted.matches,
                            None if node is None else lambda port: port is self.cards.get((node, network)))
 
@@ -138,7 +138,7 @@ class VirtualFabric(SwitchRules):
 
 
 class VirtualRouter:
-    """A host in the service networks that asks for a neighbour once; see ``fenceline.machines.sticky.StickyHost``."""
+    """A host in the service networks that asks for a neighbour once; see ``fenceline.machines.network.sticky_router.StickyRouter``."""
 
     def __init__(self, fabric: VirtualFabric) -> None:
         self._fabric = fabric

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from socket import inet_aton, inet_ntoa
 
-from fenceline.machines.frames import BROADCAST
+from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.frames import Frame, checksum
 from fenceline.machines.virtual.switch import Port, Switch

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
     from fenceline.journal.journal import Journal
-    from fenceline.machines.image import GuestImage
+    from fenceline.machines.image.guest_image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
     from fenceline.machines.virtual.build import VirtualKernel
     from fenceline.model.topology import Topology

@@ -1,5 +1,5 @@
 """What the switches of a virtual world are told to do with frames; what each method means is in
-``fenceline.machines.rules.BridgeRules``."""
+``fenceline.machines.network.bridge_rules.BridgeRules``."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator, Sequence
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
-from fenceline.machines.frames import MARK, Watch, mac_bytes
-from fenceline.machines.packets import Drop, Shaping
+from fenceline.machines.network.measurement import MARKER_ETHERTYPE, Watch, mac_bytes
+from fenceline.machines.network.packets import Drop, Shaping
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.frames import Frame
 from fenceline.machines.virtual.host import Host
@@ -124,12 +124,12 @@ class SwitchRules:
 
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
         switch, host, card = self.switches[network], self.hosts[network], self.cards[node, network]
-        frame = Frame((self._mac_bytes(node, network) + host.mac + MARK).ljust(size, b"\0"))
+        frame = Frame((self._mac_bytes(node, network) + host.mac + MARKER_ETHERTYPE).ljust(size, b"\0"))
         passed = 0
 
         def seen(port: Port, arrived: Frame) -> None:
             nonlocal passed
-            if port is card and arrived.data[12:14] == MARK:
+            if port is card and arrived.data[12:14] == MARKER_ETHERTYPE:
                 passed += size
         switch.arrivals.append(seen)
         try:
@@ -162,7 +162,7 @@ def _shape_name(node: str, discipline: str) -> str:
 
 
 class Stranger(Port, VirtualSocket):
-    """A port in ``switch`` for a host that is no machine; see ``fenceline.machines.stranger.Stranger``."""
+    """A port in ``switch`` for a host that is no machine; see ``fenceline.machines.network.external_host.ExternalHost``."""
 
     mac = bytes(6)  # it says in each frame who sends it
 

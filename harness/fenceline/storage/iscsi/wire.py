@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fenceline.machines.tcp import Followed, Segment
+from fenceline.machines.network.tcp_stream import StreamParser, Segment
 
 HEADER = 48  # bytes of a basic header segment
 _SCSI_COMMAND = 0x01
@@ -33,21 +33,21 @@ class Command:
         return self.operation in WRITES
 
 
-class Stream(Followed):
+class Stream(StreamParser):
     """One connection of an initiator to the target."""
 
     def feed(self, segment: Segment) -> list[Command]:
         """The commands whose headers end in ``segment``."""
         return super().feed(segment)
 
-    def _begins(self, data: bytes) -> bool:
+    def _is_message_start(self, data: bytes) -> bool:
         """A PDU of an initiator: known operation, sane length, the reserved bit clear."""
         return (len(data) >= 8 and not data[0] & 0x80 and data[0] & 0x3F in _INITIATOR_OPCODES
                 and int.from_bytes(data[5:8]) < _LARGEST - 1 and data[4] < 64)
 
-    def _wanted(self, head: bytes) -> int:
+    def _header_length(self, head: bytes) -> int:
         return HEADER
 
-    def _take(self, head: bytes) -> tuple[int, list[Command]]:
+    def _parse_header(self, head: bytes) -> tuple[int, list[Command]]:
         skip = head[4] * 4 + -(-int.from_bytes(head[5:8]) // 4) * 4
         return skip, [Command((head[8] & 0x3F) << 8 | head[9], head[32])] if head[0] & 0x3F == _SCSI_COMMAND else []

@@ -11,7 +11,7 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass
 
-from fenceline.machines.tcp import Followed, Segment
+from fenceline.machines.network.tcp_stream import StreamParser, Segment
 
 _LAST = 0x80000000  # bit of the record's header: its last fragment
 _NFS = 100003
@@ -61,14 +61,14 @@ class _Words:
         return self._data[begin:begin + size]
 
 
-class Stream(Followed):
+class Stream(StreamParser):
     """One connection of a client to the server."""
 
     def feed(self, segment: Segment) -> list[Change]:
         """The changes whose calls begin in ``segment``."""
         return super().feed(segment)
 
-    def _begins(self, data: bytes) -> bool:
+    def _is_message_start(self, data: bytes) -> bool:
         """A call of NFS, as a last fragment of sane length."""
         if len(data) < 20:
             return False
@@ -78,12 +78,12 @@ class Stream(Followed):
         # where the beginning is known, it may be an answer to what the server asked
         return self._next is not None or (kind, version, program) == (0, 2, _NFS)
 
-    def _wanted(self, head: bytes) -> int:
+    def _header_length(self, head: bytes) -> int:
         if len(head) < 4:
             return 4
         return max(20, min(_HEAD, 4 + (int.from_bytes(head[:4]) & ~_LAST)))
 
-    def _take(self, head: bytes) -> tuple[int, list[Change]]:
+    def _parse_header(self, head: bytes) -> tuple[int, list[Change]]:
         rest = 4 + (int.from_bytes(head[:4]) & ~_LAST) - len(head)
         return max(0, rest), changes(head[4:])
 

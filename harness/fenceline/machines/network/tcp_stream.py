@@ -1,5 +1,4 @@
-"""TCP as it passes on the wire: one direction of a connection, followed from segment to segment. Pure: bytes in, what
-a protocol makes of them out."""
+"""Reassembles one direction of a captured TCP connection, and splits it into protocol messages. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +10,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class Segment:
-    """A TCP segment with payload to the server's ``port``."""
+    """A TCP segment sent to the server's ``port``. ``is_start`` is true for a SYN."""
 
     source: str
     source_port: int
@@ -22,8 +21,10 @@ class Segment:
 
 
 def dissect(frame: bytes, *ports: int) -> Segment | None:
-    """The TCP segment to one of ``ports`` in an Ethernet ``frame``; None for anything else. One that starts a
-    connection has no payload, but tells its sequence number."""
+    """Return the TCP segment in an Ethernet ``frame`` if it goes to one of ``ports``, otherwise None.
+
+    A SYN has no payload, but gives the initial sequence number.
+    """
     if len(frame) < 54 or frame[12:14] != b"\x08\x00" or frame[14] >> 4 != 4 or frame[23] != socket.IPPROTO_TCP:
         return None
     ip_length = (frame[14] & 15) * 4
@@ -40,27 +41,29 @@ def dissect(frame: bytes, *ports: int) -> Segment | None:
                    target_port)
 
 
-class Followed:
-    """One connection's direction to the server. Segments that were seen already are left out; after one that was not
-    seen, it goes on with the next that begins a message."""
+class StreamParser:
+    """Base class for parsers of the client-to-server direction of one connection.
+
+    Retransmitted bytes are ignored. After a missed segment, parsing resumes at the next segment that starts a message.
+    """
 
     def __init__(self) -> None:
-        self.gaps = 0  # times that bytes were missing
-        self._next: int | None = None  # sequence number of the byte to come
+        self.gaps = 0  # how often bytes were missing
+        self._next: int | None = None  # the next expected sequence number
         self._skip = 0  # bytes until the next message
-        self._head = b""  # of a message whose head is cut by a segment's end
+        self._header = b""  # an incomplete header, cut by the end of a segment
 
     def feed(self, segment: Segment) -> list[Any]:
-        """What is told by the heads of messages that end in ``segment``."""
+        """Return the items parsed from the message headers that end in ``segment``."""
         if segment.is_start:
-            self._next, self._skip, self._head = (segment.sequence + 1) & 0xFFFFFFFF, 0, b""
+            self._next, self._skip, self._header = (segment.sequence + 1) & 0xFFFFFFFF, 0, b""
             return []
         data = segment.payload
         if not data:
             return []
         if self._next is not None:
             ahead = (segment.sequence - self._next) & 0xFFFFFFFF
-            if ahead >= 0x80000000:  # sent again, at least in part
+            if ahead >= 0x80000000:  # a full or partial retransmission
                 data = data[0x100000000 - ahead:]
                 if not data:
                     return []
@@ -68,42 +71,42 @@ class Followed:
                 self.gaps += 1
                 self._next = None
         if self._next is None:
-            if not self._begins(data):
+            if not self._is_message_start(data):
                 return []
-            self._skip, self._head = 0, b""
+            self._skip, self._header = 0, b""
         self._next = (segment.sequence + len(segment.payload)) & 0xFFFFFFFF
         return self._parse(data)
 
     def _parse(self, data: bytes) -> list[Any]:
-        found = []
+        items = []
         while data:
             if self._skip:
                 taken = min(self._skip, len(data))
                 self._skip -= taken
                 data = data[taken:]
                 continue
-            wanted = self._wanted(self._head) - len(self._head)
-            if wanted > 0:
-                self._head, data = self._head + data[:wanted], data[wanted:]
-                if self._wanted(self._head) > len(self._head):
+            missing = self._header_length(self._header) - len(self._header)
+            if missing > 0:
+                self._header, data = self._header + data[:missing], data[missing:]
+                if self._header_length(self._header) > len(self._header):
                     continue
-            head, self._head = self._head, b""
-            if not self._begins(head):  # we lost our way: the next segment that begins with one sets us right
+            header, self._header = self._header, b""
+            if not self._is_message_start(header):  # out of sync: resume at the next segment that starts a message
                 self.gaps += 1
                 self._next = None
                 break
-            self._skip, told = self._take(head)
-            found += told
-        return found
+            self._skip, new_items = self._parse_header(header)
+            items += new_items
+        return items
 
-    def _begins(self, data: bytes) -> bool:
-        """Whether ``data`` may begin a message."""
+    def _is_message_start(self, data: bytes) -> bool:
+        """Return whether ``data`` can be the start of a message."""
         raise NotImplementedError
 
-    def _wanted(self, head: bytes) -> int:
-        """How many bytes of a message's head are needed, as far as the ``head`` so far tells."""
+    def _header_length(self, header: bytes) -> int:
+        """Return the length of a message's header in bytes, as far as the partial ``header`` shows it."""
         raise NotImplementedError
 
-    def _take(self, head: bytes) -> tuple[int, list[Any]]:
-        """(bytes of the message after ``head``, what it tells)."""
+    def _parse_header(self, header: bytes) -> tuple[int, list[Any]]:
+        """Return the number of message bytes after ``header``, and the items parsed from it."""
         raise NotImplementedError

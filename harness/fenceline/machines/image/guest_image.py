@@ -1,8 +1,7 @@
-"""The guest image: one Debian root file system with its kernel and those of some drivers, built once and cached.
+"""The guest image: a Debian root file system with its kernel and the drivers' kernels, built once and cached.
 
-Everything that decides what is in it lies in ``recipe/``; a hash over that folder is the
-image's key, so a changed recipe makes a new image and an old one is never mistaken for it.
-A build happens in a temporary folder of the cache and becomes visible by one rename.
+The folder ``recipe/`` determines the image's contents. A hash of that folder is the image's key, so a changed recipe
+gives a new image. A build runs in a temporary folder in the cache and becomes visible through one rename.
 """
 
 from __future__ import annotations
@@ -29,59 +28,60 @@ from fenceline.core.paths import remove_folder
 from fenceline.core.places import cache_dir, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
-from fenceline.machines.apt import debian_source, read_host
+from fenceline.machines.image.apt import debian_source, read_host_sources
 from fenceline.machines.kinds import BootsOwnKernel, kinds_with
-from fenceline.machines.rootfs import OUTPUTS, RECIPE, ROOTFS_SIZE, ImageError, deb_files, make_rootfs, release_files
+from fenceline.machines.image.rootfs import OUTPUTS, RECIPE, ROOTFS_SIZE, ImageError, deb_files, make_rootfs, release_files
 from fenceline.model.guest import Guest
 
-FORMAT = 1  # raise it when the layout of a finished image folder changes
-SPACE_NEEDED = 6 * 2**30  # bytes that a build wants free in the cache
-STALE = "build-"  # temporary folders begin with this
-_QCOW2 = b"QFI\xfb"  # how such a file begins: QEMU, docs/interop/qcow2
-_EXTERNAL_DATA_FILE = 1 << 2  # among its incompatible features
-PLAIN = Guest()  # what every cluster has that asks for nothing else
+FORMAT = 1  # increase it when the layout of a finished image folder changes
+SPACE_NEEDED = 6 * 2**30  # free bytes that a build needs in the cache
+DRAFT_PREFIX = "build-"  # of temporary folders
+_QCOW2_MAGIC = b"QFI\xfb"  # QEMU, docs/interop/qcow2
+_EXTERNAL_DATA_FILE = 1 << 2  # a bit of qcow2's incompatible features
+DEFAULT_GUEST = Guest()
 
 
 @dataclass(frozen=True)
 class GuestImage:
-    """A finished image; every path in it is read-only to its users. One that boots by itself is a disk of the user's
-    own: only ``rootfs`` is there."""
+    """A finished image. Its files are read-only. For a user-supplied bootable disk, only ``rootfs`` is set."""
 
     key: str  # hash of the recipe
     rootfs: Path  # raw ext4 file, the base of every node's disk; never written again
-    qemu_kernel: Path | None  # vmlinuz for QEMU's direct kernel boot; None: it boots by itself
+    qemu_kernel: Path | None  # vmlinuz for QEMU's direct kernel boot; None for a bootable disk
     qemu_initrd: Path | None
     packages: Path | None  # text, "package=version" of everything in the image
-    facts: Mapping[str, Any] = field(default_factory=dict, hash=False)  # what was written down when it was built
+    facts: Mapping[str, Any] = field(default_factory=dict, hash=False)  # metadata recorded by the build
 
     @property
     def boots_itself(self) -> bool:
-        """Whether it is a disk of the user's own."""
+        """Whether this is a user-supplied bootable disk."""
         return self.qemu_kernel is None
 
     def versions(self) -> dict[str, str]:
-        """{package: version} of all that is known to be in it."""
+        """Return {package: version} for all packages known to be in the image."""
         lines = self.packages.read_text().splitlines() if self.packages else []
         return dict(line.partition("=")[::2] for line in lines)
 
     @property
     def folder(self) -> Path:
-        """All that it is of."""
+        """The folder that holds the image's files."""
         return self.rootfs.parent
 
 
 def _recipe_files() -> list[Path]:
     skip = {"__pycache__"}
-    files = [p for p in RECIPE.rglob("*") if not skip & set(p.parts) and not p.is_dir()]
-    return sorted(files, key=lambda p: p.relative_to(RECIPE).as_posix())
+    files = [path for path in RECIPE.rglob("*") if not skip & set(path.parts) and not path.is_dir()]
+    return sorted(files, key=lambda path: path.relative_to(RECIPE).as_posix())
 
 
-def recipe_key(guest: Guest = PLAIN) -> str:
-    """Hash over every file of the recipe (name and content), the format and the release; and over what ``guest`` has
-    beside, so that nobody else's image is another one.
+def recipe_key(guest: Guest = DEFAULT_GUEST) -> str:
+    """Return the cache key of the image for ``guest``.
+
+    It is a hash of the format, the release, the name and content of every recipe file, and the additions of ``guest``.
+    Fields that ``guest`` leaves empty do not affect the key.
 
     Raises:
-        ImageError: a file that ``guest`` names is not there.
+        ImageError: If a file that ``guest`` names does not exist.
     """
     digest = hashlib.sha256(f"format {FORMAT} {guest.release} {ROOTFS_SIZE}\n".encode())
     files = [(path, path.relative_to(RECIPE).as_posix()) for path in _recipe_files()]
@@ -96,13 +96,14 @@ def recipe_key(guest: Guest = PLAIN) -> str:
         if kind.recipe:
             digest.update(f"kernel {name} {kind.recipe}\n".encode())
     for name in ("sources", "files", "run"):
-        if said := getattr(guest, name):
-            digest.update(f"{name} {json.dumps(said)}\n".encode())
+        if value := getattr(guest, name):
+            digest.update(f"{name} {json.dumps(value)}\n".encode())
     return digest.hexdigest()[:16]
 
 
 def _is_complete(folder: Path, facts: Mapping[str, Any]) -> bool:
-    # A driver's kernel is in a folder of its name. It has no recorded size: patchelf changes that when the cache moves.
+    # A driver's kernel is in a folder named after the driver. Its size is not recorded, because patchelf changes it
+    # when the cache moves.
     kernels = [folder / driver for driver in kinds_with(BootsOwnKernel)]
     if any(is_truncated(path) for kernel in kernels for path in (*kernel.glob("*"), *kernel.glob("lib/*"))):
         return False
@@ -110,8 +111,8 @@ def _is_complete(folder: Path, facts: Mapping[str, Any]) -> bool:
         return has_sizes(folder, facts["sizes"])
     # built before sizes were recorded
     rootfs = folder / "rootfs.ext4"
-    is_rootfs_cut = rootfs.exists() and rootfs.stat().st_size < ROOTFS_SIZE
-    return not is_rootfs_cut and not any(is_truncated(folder / name) for name in OUTPUTS)
+    is_rootfs_truncated = rootfs.exists() and rootfs.stat().st_size < ROOTFS_SIZE
+    return not is_rootfs_truncated and not any(is_truncated(folder / name) for name in OUTPUTS)
 
 
 def _load(folder: Path) -> GuestImage | None:
@@ -131,37 +132,36 @@ def _load(folder: Path) -> GuestImage | None:
     )
 
 
-def _folder(key: str) -> Path:
+def _image_folder(key: str) -> Path:
     return cache_dir() / "images" / key
 
 
-def find_image(guest: Guest = PLAIN) -> GuestImage | None:
-    """The finished image of today's recipe for ``guest``, if it is in the cache. Raises ImageError: see
-    ``recipe_key``."""
-    return _load(_folder(recipe_key(guest)))
+def find_image(guest: Guest = DEFAULT_GUEST) -> GuestImage | None:
+    """Return the cached image of the current recipe for ``guest``, or None. Raise ImageError as ``recipe_key`` does."""
+    return _load(_image_folder(recipe_key(guest)))
 
 
-def ensure_image(progress: Callable[[str], None] = print, guest: Guest = PLAIN) -> GuestImage:
-    """The image of today's recipe for ``guest``; built (some minutes) unless it is in the cache.
+def ensure_image(progress: Callable[[str], None] = print, guest: Guest = DEFAULT_GUEST) -> GuestImage:
+    """Return the image of the current recipe for ``guest``, and build it (some minutes) unless it is cached.
 
     Raises:
-        ImageError: it can't be built, and what to do.
+        ImageError: If it cannot be built. The message gives the remedy.
     """
     if guest.image:
-        return _own_disk(guest)
-    if found := find_image(guest):
-        return found
+        return _user_supplied_image(guest)
+    if cached := find_image(guest):
+        return cached
     key = recipe_key(guest)
-    store = _folder(key).parent
+    store = _image_folder(key).parent
     try:
         store.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise ImageError(
             f"can't use the cache {store}: {error.strerror}; set FENCELINE_CACHE to another folder"
         ) from error
-    with only_builder(store, progress, "the guest image"):
-        if found := find_image(guest):  # somebody else built it while we waited
-            return found
+    with builder_lock(store, progress, "the guest image"):
+        if cached := find_image(guest):  # another process built it during the wait
+            return cached
         _remove_stale(store, progress)
         _check_host(store)
         return _build(key, guest, store, progress)
@@ -179,16 +179,16 @@ def unpacked_programs(image: GuestImage) -> Path:
     folder = image.folder / "programs"
     if folder.is_dir():
         return folder
-    with only_builder(image.folder, lambda _: None, "the image's programs"):
+    with builder_lock(image.folder, lambda _: None, "the image's programs"):
         if not folder.is_dir():
-            draft = image.folder / f"{STALE}programs"
+            draft = image.folder / f"{DRAFT_PREFIX}programs"
             remove_tree(draft)
             draft.mkdir()
-            done = subprocess.run(["debugfs", "-R", "rdump /usr /etc /bin /sbin /lib /lib64 .", str(image.rootfs)],
+            result = subprocess.run(["debugfs", "-R", "rdump /usr /etc /bin /sbin /lib /lib64 .", str(image.rootfs)],
                                   cwd=draft, env={"PATH": search_path()}, stdin=subprocess.DEVNULL,
                                   capture_output=True, text=True, check=False)
             # debugfs always exits with 0. An ordinary user cannot keep the owners, and does not need them.
-            errors = [line for line in done.stderr.splitlines()[1:] if "changing ownership" not in line]
+            errors = [line for line in result.stderr.splitlines()[1:] if "changing ownership" not in line]
             if errors:
                 remove_tree(draft)
                 raise ImageError(f"can't unpack the guest image {image.rootfs}: {errors[0]}")
@@ -197,24 +197,25 @@ def unpacked_programs(image: GuestImage) -> Path:
     return folder
 
 
-def _own_disk(guest: Guest) -> GuestImage:
-    """A disk of the user's own. Its key goes by its size and when it was written: what is in it are many GiB."""
+def _user_supplied_image(guest: Guest) -> GuestImage:
+    """Describe a user-supplied disk. Its key comes from its name, size and mtime, since the contents are too large to
+    hash.
+    """
     path = Path(guest.image).expanduser().absolute()
     if guest.debs:
-        raise ImageError(f"guest.image: packages can't be laid over {path}: install them in it, or leave --deb out")
+        raise ImageError(f"guest.image: packages can't be added to {path}: install them in the disk, or omit --deb")
     try:
         with path.open("rb") as file:
             header = file.read(80)
-        told = path.stat()
+        status = path.stat()
     except OSError as error:
-        raise ImageError(f"guest.image: {path}: {error.strerror}; name a disk, qcow2 or raw, that boots by itself: see "
-                         "docs/own-image.md") from error
-    form = "qcow2" if header.startswith(_QCOW2) else "raw"
-    if form == "qcow2" and _names_other_file(header):
+        raise ImageError(f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see docs/own-image.md") from error
+    disk_format = "qcow2" if header.startswith(_QCOW2_MAGIC) else "raw"
+    if disk_format == "qcow2" and _names_other_file(header):
         raise ImageError(f"guest.image: {path} has a backing file or an external data file, through which the guest "
                          "would read a host file; if you trust it, make it self-contained: qemu-img convert -O qcow2")
-    key = hashlib.sha256(f"{path.name}\0{told.st_size}\0{told.st_mtime_ns}".encode()).hexdigest()[:16]
-    return GuestImage(key, path, None, None, None, {"format": form})
+    key = hashlib.sha256(f"{path.name}\0{status.st_size}\0{status.st_mtime_ns}".encode()).hexdigest()[:16]
+    return GuestImage(key, path, None, None, None, {"format": disk_format})
 
 
 def _names_other_file(header: bytes) -> bool:
@@ -225,45 +226,45 @@ def _names_other_file(header: bytes) -> bool:
 
 
 @contextlib.contextmanager
-def only_builder(store: Path, progress: Callable[[str], None], what: str) -> Iterator[None]:
-    """One builder at a time; the kernel drops the lock of a builder that died."""
+def builder_lock(store: Path, progress: Callable[[str], None], artifact: str) -> Iterator[None]:
+    """Allow one builder at a time in ``store``. The kernel releases the lock of a builder that dies."""
     with (store / "lock").open("a+") as handle:
         if not lock.try_lock(handle.fileno()):
-            progress(f"another process is building {what}: waiting for it")
+            progress(f"another process is building {artifact}: waiting for it")
             fcntl.flock(handle, fcntl.LOCK_EX)
         yield
 
 
 def _remove_stale(store: Path, progress: Callable[[str], None]) -> None:
-    """Remove what interrupted builds left; safe, as we hold the lock."""
-    for folder in store.glob(f"{STALE}*"):
+    """Remove the folders of interrupted builds. The caller must hold the builder lock."""
+    for folder in store.glob(f"{DRAFT_PREFIX}*"):
         progress(f"removing {folder.name}, left by an interrupted build")
         remove_tree(folder)
 
 
 def _mounts_below(folder: Path) -> list[Path]:
-    """Mount points in the folder, innermost first."""
+    """Return the mount points in ``folder``, innermost first."""
     lines = Path("/proc/self/mountinfo").read_text().splitlines()
     # The kernel writes a space in a path as \040, and so on.
-    points = [re.sub(r"\\([0-7]{3})", lambda m: chr(int(m[1], 8)), line.split()[4]) for line in lines]
-    return sorted((Path(p) for p in points if Path(p).is_relative_to(folder.resolve())), reverse=True)
+    points = [re.sub(r"\\([0-7]{3})", lambda match: chr(int(match[1], 8)), line.split()[4]) for line in lines]
+    return sorted((Path(path) for path in points if Path(path).is_relative_to(folder.resolve())), reverse=True)
 
 
 def remove_tree(folder: Path) -> None:
-    """Remove a build's folder, never what is mounted in it.
+    """Remove a build's folder, but never anything that is mounted in it.
 
-    mmdebstrap mounts the host's own /dev/shm, writable, into the new root. A build has a mount namespace of
-    its own, so none of that should be seen here; if it is, deleting would empty the host's.
+    mmdebstrap mounts the host's /dev/shm, writable, into the new root. A build has a private mount namespace, so that
+    mount should not be visible here. If it were, deleting the folder would empty the host's /dev/shm.
 
     Raises:
-        ImageError: something is mounted in it.
+        ImageError: If something is mounted in the folder.
     """
     if mounted := _mounts_below(folder):
         raise ImageError(
             f"won't remove {folder}: something is mounted in it ({mounted[-1]}); "
-            f"unmount it first: umount {' '.join(str(m) for m in mounted)}"
+            f"unmount it first: umount {' '.join(str(mount_point) for mount_point in mounted)}"
         )
-    # A mount that appears meanwhile is not entered either.
+    # remove_folder also does not descend into a mount that appears in the meantime.
     remove_folder(folder)
 
 
@@ -282,54 +283,50 @@ def _check_host(store: Path) -> None:
         )
     require_sandbox()
     if rootless.has_no_network():
-        raise ImageError("this needs a guest image that is not in the cache; build it beforehand: fenceline image "
-                         "build (with the topology's name, where that says its guest)")
+        raise ImageError("this needs a guest image that is not in the cache; build it first: fenceline image build (add the topology's name if it sets `guest`)")
     free = shutil.disk_usage(store).free
     if free < SPACE_NEEDED:
         raise ImageError(
-            f"can't build the guest image: {free / 2**30:.1f} GiB free in {store}, "
-            f"{SPACE_NEEDED / 2**30:.0f} GiB needed; make room, or set FENCELINE_CACHE"
+            f"can't build the guest image: {free / 2**30:.1f} GiB free in {store}, {SPACE_NEEDED / 2**30:.0f} GiB needed; free some space, or set FENCELINE_CACHE"
         )
     if os.geteuid() != 0 or (rootless.is_inside() and not rootless.has_subordinate_ids()):
         raise ImageError(
-            "building the guest image needs root, or several user ids of your own (apt-get install uidmap, and a line "
-            "for you in /etc/subuid and /etc/subgid); or build it once as root, with "
-            f"FENCELINE_CACHE={cache_dir()} in the environment"
+            f"building the guest image needs root, or subordinate user ids (apt-get install uidmap, and add a line for your user to /etc/subuid and /etc/subgid); or build it once as root, with FENCELINE_CACHE={cache_dir()} in the environment"
         )
     try:
-        debian_source(read_host())
+        debian_source(read_host_sources())
     except HostError as error:
         raise ImageError(f"can't build the guest image: {error}") from error
 
 
 def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None]) -> GuestImage:
-    begun = HOST_CLOCK.now()
-    work = Path(tempfile.mkdtemp(prefix=STALE, dir=store))
+    start_s = HOST_CLOCK.now()
+    work_folder = Path(tempfile.mkdtemp(prefix=DRAFT_PREFIX, dir=store))
     log = store / f"{key}.log"  # outlives a failed build
     log.write_text("")
-    final = _folder(key)
+    final = _image_folder(key)
     try:
         progress(f"building the guest image {key}, {guest.release} (once, some minutes); log: {log}")
-        result = work / "result"
+        result = work_folder / "result"
         result.mkdir()
         kernels = [kind.install_kernel(result, final, log, progress) for kind in kinds_with(BootsOwnKernel).values()]
-        make_rootfs(work, result, kernels, log, progress, guest)
+        make_rootfs(work_folder, result, kernels, log, progress, guest)
         facts = {
             "key": key,
             "guest": guest.model_dump(mode="json", exclude_defaults=True),
             **{name: fact for kernel in kernels for name, fact in kernel.facts.items()},
             "sizes": file_sizes(result, OUTPUTS),
-            "build_seconds": round(HOST_CLOCK.now() - begun, 1),
+            "build_seconds": round(HOST_CLOCK.now() - start_s, 1),
         }
         (result / "image.json").write_text(json.dumps(facts, indent=2) + "\n")
         for kernel in kernels:
             shutil.rmtree(kernel.modules)  # they are in the root file system
         result.chmod(0o755)
-        # On disk before it can be found: a power cut must not leave a hollow image with a good name.
+        # Flush before the rename, so that a power cut cannot leave an incomplete image under a valid name.
         for path in result.iterdir():
             if path.is_file():
                 _flush(path)
-        if final.exists():  # incomplete, else it would have been found
+        if final.exists():  # it is incomplete, or find_image would have returned it
             remove_tree(final)
         result.rename(final)
     except ImageError:
@@ -339,8 +336,8 @@ def _build(key: str, guest: Guest, store: Path, progress: Callable[[str], None])
     except OSError as error:
         raise ImageError(f"can't build the guest image: {error}; log: {log}") from error
     finally:
-        remove_tree(work)
-    progress(f"guest image ready after {HOST_CLOCK.now() - begun:.0f} s: {final}")
+        remove_tree(work_folder)
+    progress(f"guest image ready after {HOST_CLOCK.now() - start_s:.0f} s: {final}")
     image = _load(final)
     assert image is not None
     return image

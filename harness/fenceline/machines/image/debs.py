@@ -1,6 +1,6 @@
-"""Packages of Debian's newest release, downloaded and unpacked without installing anything.
+"""Downloads packages from Debian unstable without installing anything.
 
-apt is given its own state directory and source list: the host's apt is read, not changed.
+apt runs with a private state directory and source list, so the host's apt is not changed.
 """
 
 from __future__ import annotations
@@ -13,21 +13,24 @@ from collections.abc import Callable
 from pathlib import Path
 
 from fenceline.core.errors import HostError
-from fenceline.machines.apt import MIRROR, read_host, release_sources
+from fenceline.machines.image.apt import MIRROR_VARIABLE, read_host_sources, release_sources
 from fenceline.host.process import signal_child
 
 SUITE = "unstable"
-TICK = 30.0  # s
+PROGRESS_INTERVAL_S = 30.0
 
 
 class ToolError(HostError):
-    """A program that fetches or makes something failed: which, and where its log is."""
+    """A download or build tool failed. The message names the step and its log."""
 
 
-def run_logged(argv: list[str], log: Path, what: str, cwd: Path | None = None,
-               meanwhile: Callable[[], None] = lambda: None) -> None:
-    """Runs a command with its output in ``log``; calls ``meanwhile`` every ``TICK`` seconds of it. Raises ToolError,
-    which names ``what`` and the log."""
+def run_logged(argv: list[str], log: Path, step: str, cwd: Path | None = None,
+               on_tick: Callable[[], None] = lambda: None) -> None:
+    """Run a command with its output in ``log``, and call ``on_tick`` every ``PROGRESS_INTERVAL_S`` while it runs.
+
+    Raises:
+        ToolError: If the command is missing or fails. The message begins with ``step``.
+    """
     with log.open("ab") as out:
         out.write(f"$ {shlex.join(argv)}\n".encode())
         out.flush()
@@ -35,30 +38,33 @@ def run_logged(argv: list[str], log: Path, what: str, cwd: Path | None = None,
             child = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, cwd=cwd)
         except FileNotFoundError as missing:
             raise ToolError(
-                f"{what}: command {argv[0]!r} is missing; install it"
+                f"{step}: command {argv[0]!r} is missing; install it"
             ) from missing
     try:
         while child.poll() is None:
             try:
-                child.wait(TICK)
+                child.wait(PROGRESS_INTERVAL_S)
             except subprocess.TimeoutExpired:
-                meanwhile()
+                on_tick()
     finally:
-        signal_child(child, signal.SIGTERM)  # not SIGKILL: make ends its compilers first
+        signal_child(child, signal.SIGTERM)  # not SIGKILL, so that make can stop its compilers
         child.wait()
     if child.returncode:
-        raise ToolError(f"{what} failed (exit status {child.returncode}); see {log}")
+        raise ToolError(f"{step} failed (exit status {child.returncode}); see {log}")
 
 
 def private_apt(work: Path, log: Path) -> list[str]:
-    """Reads Debian ``SUITE``'s package list into ``work/apt``; gives the options that make apt use it.
+    """Fetch the package list of Debian ``SUITE`` into ``work/apt``, and return the options that make apt use it.
 
-    Raises ToolError when the archive can't be reached. Downloads belong in ``work/apt/debs``.
+    Downloads belong in ``work/apt/debs``.
+
+    Raises:
+        ToolError: If the archive cannot be reached.
     """
-    (line,) = release_sources(SUITE, read_host())
+    (line,) = release_sources(SUITE, read_host_sources())
     apt = work / "apt"
-    for sub in ("lists/partial", "cache/archives/partial", "debs"):
-        (apt / sub).mkdir(parents=True)
+    for subfolder in ("lists/partial", "cache/archives/partial", "debs"):
+        (apt / subfolder).mkdir(parents=True)
     (apt / "status").touch()
     (apt / "sources.list").write_text(line + "\n")
     settings = {
@@ -72,11 +78,11 @@ def private_apt(work: Path, log: Path) -> list[str]:
         "APT::Sandbox::User": "root",
         "APT::Architecture": "amd64",
         "APT::Get::List-Cleanup": "false",
-        # A host's hooks on `apt update` are about the host's own lists.
+        # The host's `apt update` hooks apply only to the host's own lists.
         "APT::Update::Post-Invoke-Success": "",
         "Acquire::Retries": "2",
     }
-    options = [word for key, value in settings.items() for word in ("-o", f"{key}={value}")]
+    options = [argument for key, value in settings.items() for argument in ("-o", f"{key}={value}")]
     # apt-get update exits 0 even when a source could not be reached.
     try:
         run_logged(
@@ -87,8 +93,7 @@ def private_apt(work: Path, log: Path) -> list[str]:
     except ToolError as error:
         if re.search(r"Release file for \S+ is expired", log.read_text(errors="replace")):
             raise ToolError(
-                f"the mirror's release file of Debian {SUITE} has expired: it is not kept up to date any more, or "
-                f"this host's clock is wrong; name another mirror in {MIRROR}"
+                f"the mirror's release file of Debian {SUITE} has expired: the mirror is no longer updated, or this host's clock is wrong; name another mirror in {MIRROR_VARIABLE}"
             ) from error
         raise
     return options

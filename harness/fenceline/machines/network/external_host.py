@@ -1,18 +1,20 @@
-"""A host in a cluster's network that is none of its machines: raw frames, on a port of its own in the switch."""
+"""A host outside the cluster that sends raw frames through its own switch port."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from fenceline.machines.sockets import ETH_P_ARP
+from fenceline.machines.network.sockets import ETH_P_ARP
 
 
-class Stranger:
-    """The port ``name`` in ``network`` of ``fabric``. It hears ARP. Its socket is closed with the last reference to it;
-    the port goes by ``BridgeRules.unplug``."""
+class ExternalHost:
+    """The port ``name`` in ``network`` of ``fabric``. It receives only ARP frames.
+
+    Its socket is closed when the object is garbage-collected. ``BridgeRules.unplug`` removes the port.
+    """
 
     def __init__(self, fabric: Any, name: str, network: str) -> None:
-        # a port of its own in the switch: what came from the switch itself would be taken for the harness's
+        # It needs its own port: frames sent from the bridge device would be mistaken for the harness's.
         port = f"{name}p"
         fabric.ip_batch([f"link add {name} type veth peer name {port}", f"link set {name} addrgenmode none",
                          f"link set {port} addrgenmode none", f"link set {name} up",
@@ -20,11 +22,11 @@ class Stranger:
         self._socket = fabric.packet_socket(name, ETH_P_ARP)
 
     def send(self, frame: bytes) -> None:
-        """Sends ``frame``."""
+        """Send ``frame``."""
         self._socket.send(frame)
 
     def receive(self, within: float) -> bytes | None:
-        """The next frame that it hears; None: there was none for ``within`` s."""
+        """Return the next frame, or None if none arrives in ``within`` seconds."""
         self._socket.settimeout(within)
         try:
             return self._socket.recv(2048)

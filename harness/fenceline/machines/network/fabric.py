@@ -1,7 +1,7 @@
-"""The fabric: the one network namespace that a cluster lives in, with its bridges, taps and addresses.
+"""The fabric: the network namespace of one cluster, with its bridges, taps and addresses.
 
-Nothing here ever touches the host's own namespace except the call that creates ours, and the fabric has no way
-out: no uplink, no default route, no forwarding.
+The only change to the host's own namespace is the creation of this one. No traffic can leave the fabric: it has no
+uplink, no default route and no forwarding.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from fenceline.core.wait import Deadline
 from fenceline.host import rootless
 from fenceline.host.sandbox import sandbox_user_id
 from fenceline.journal.journal import Journal
-from fenceline.machines.devices import HostDevices
+from fenceline.machines.network.devices import HostDevices
 from fenceline.host.namespace import NETNS_DIR, entered_namespace, remove_namespace, run_command
-from fenceline.machines.rules import BridgeRules
-from fenceline.machines.sockets import ETH_P_ARP, HostSockets
-from fenceline.machines.sticky import StickyHost
-from fenceline.machines.tcpdump import Tcpdump
+from fenceline.machines.network.bridge_rules import BridgeRules
+from fenceline.machines.network.sockets import ETH_P_ARP, HostSockets
+from fenceline.machines.network.sticky_router import StickyRouter
+from fenceline.machines.network.tcpdump import Tcpdump
 from fenceline.model.addressing import address, bmc_address, harness_address, mac, pdu_address
 from fenceline.model.topology import Topology
 
-# Cut cables are ports whose frames the switch drops, in both directions. Not a tap that is down: UML's network
-# driver never recovers from one that it finds down when it boots.
+# A cut cable is a port whose frames the switch drops in both directions. The tap itself stays up, because UML's network
+# driver never recovers from a tap that is down at boot.
 _LINKS_TABLE = "fl_links"
 _LINKS_RULES = f"""
 table bridge {_LINKS_TABLE} {{
@@ -40,13 +40,13 @@ table bridge {_LINKS_TABLE} {{
 
 
 class Fabric(HostSockets, HostDevices, BridgeRules):
-    """The namespace ``fl-<id>`` for ``topology``. Not usable before ``create``.
+    """The namespace ``fl-<id>`` for ``topology``. Call ``create`` first.
 
     Raises:
-        HostError: from every method, when the host refuses.
+        HostError: From any method, if the host refuses an operation.
     """
 
-    is_of_host = True  # the host's own programs run inside of it
+    is_on_host = True
 
     def __init__(self, identity: str, topology: Topology, journal: Journal) -> None:
         self.namespace = f"fl-{identity}"
@@ -56,10 +56,9 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         self._fd = -1
 
     def create(self) -> None:
-        """Makes the namespace, a bridge per network, and a tap per network card of every machine."""
+        """Create the namespace, one bridge per network, and one tap per network card."""
         if not rootless.is_root():
-            raise HostError("creating the network namespace needs root: run as root (sudo), or by `fenceline` or "
-                            "pytest, which make a user namespace where the host allows that (fenceline doctor)")
+            raise HostError("creating the network namespace needs root: run as root (sudo), or through `fenceline` or pytest, which create a user namespace if the host allows it (fenceline doctor)")
         self._entry = self._journal.begin("netns", name=self.namespace)
         run_command(["ip", "netns", "add", self.namespace], pass_fds=[self._journal.lock_fd])
         self._fd = os.open(NETNS_DIR / self.namespace, os.O_RDONLY | os.O_CLOEXEC)
@@ -67,7 +66,7 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         topology = self.topology
         for network, settings in topology.networks.items():
             bridge = self.bridge(network)
-            # forward_delay 0 and no STP: a port forwards at once; no snooping: totem's multicast passes
+            # Without STP and forward delay a port forwards at once. Without snooping, totem's multicast passes.
             lines += [f"link add {bridge} type bridge forward_delay 0 stp_state 0 mcast_snooping 0",
                       f"link set {bridge} addrgenmode none",
                       f"link set {bridge} up"]
@@ -87,11 +86,13 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
                           f"link set {tap} master {self.bridge(network)} up"]
         self.ip_batch(lines)
         self.run(["nft", "-f", "-"], _LINKS_RULES)
-        self._sharpen()
+        self._speed_up_arp()
 
-    def _sharpen(self) -> None:
-        """Makes the client's host notice a moved VIP as fast as a probe every 10 ms deserves: a lost neighbour is
-        asked for every 100 ms rather than every second, so that the figure is the cluster's and not ours."""
+    def _speed_up_arp(self) -> None:
+        """Retry ARP every 100 ms instead of every second, so that clients notice a moved VIP quickly.
+
+        Clients probe every 10 ms. With the default settings the measured outage would include the harness's own delay.
+        """
         with self.entered():
             for network in (*self.topology.networks_with("service"), *self.topology.networks_with("management")):
                 folder = Path(f"/proc/sys/net/ipv4/neigh/{self.bridge(network)}")
@@ -100,83 +101,86 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
                 (folder / "base_reachable_time_ms").write_text("2000")
 
     def bridge(self, network: str) -> str:
-        """The bridge of ``network``."""
+        """Return the name of the bridge of ``network``."""
         return f"br{list(self.topology.networks).index(network)}"
 
     def tap(self, node: str, network: str) -> str:
-        """The tap of ``node``'s card in ``network``: at most 15 characters, so numbers."""
+        """Return the name of the tap of ``node`` in ``network``. It uses numbers to stay within 15 characters."""
         return f"t{list(self.topology.nodes).index(node)}n{list(self.topology.networks).index(network)}"
 
     def ip_batch(self, lines: Sequence[str]) -> None:
-        """Runs ``lines`` as one ``ip -batch`` inside the fabric."""
+        """Run ``lines`` as one ``ip -batch`` inside the fabric."""
         run_command(["ip", "-n", self.namespace, "-batch", "-"], "\n".join(lines) + "\n")
 
     def command(self, arguments: Sequence[str]) -> list[str]:
-        """``arguments`` so that they run inside the fabric, with the same pid (``ip netns exec`` execs)."""
+        """Return the command line that runs ``arguments`` inside the fabric, with the same pid (``ip netns exec``
+        execs).
+        """
         return ["ip", "netns", "exec", self.namespace, *arguments]
 
     def run(self, arguments: Sequence[str], text: str | None = None) -> str:
-        """Runs a command inside the fabric, with ``text`` as its input; returns its output."""
+        """Run a command inside the fabric with the input ``text``, and return its output."""
         return run_command(self.command(arguments), text)
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
-        """The calling *thread* is inside the fabric: sockets made here stay in it for their life."""
+        """Move the calling *thread* into the fabric during the block. Sockets created there stay in the fabric."""
         with entered_namespace(self._fd):
             yield
 
-    def router(self) -> StickyHost:
-        """The host behind which clients sit that do not ask again."""
-        return StickyHost(self)
+    def router(self) -> StickyRouter:
+        """Return a router whose ARP cache never expires."""
+        return StickyRouter(self)
 
-    def capture(self, network: str, path: Path, snap: int, size: int) -> Tcpdump | None:
-        """Writes what passes ``network`` into the files ``path`` with 0 and 1 behind it, of ``size`` bytes, the first
-        ``snap`` bytes of each packet. None: the host has not what that needs."""
-        if not Tcpdump.is_there():
+    def capture(self, network: str, path: Path, snap_length: int, size: int) -> Tcpdump | None:
+        """Start capturing ``network`` as described for ``Tcpdump``. Return None if the host lacks the tools."""
+        if not Tcpdump.is_available():
             return None
-        return Tcpdump(self.command, self.bridge(network), path, snap, size)
+        return Tcpdump(self.command, self.bridge(network), path, snap_length, size)
 
     def set_link(self, node: str, network: str, up: bool) -> None:
-        """Plugs the cable of ``node`` in ``network`` in or out, on the switch's side. May be repeated."""
+        """Connect or disconnect the cable of ``node`` in ``network`` on the switch's side. Idempotent."""
         if up != self.link_is_up(node, network):
             verb = "delete" if up else "add"
             self.run(["nft", verb, "element", "bridge", _LINKS_TABLE, "cut", "{", self.tap(node, network), "}"])
 
     def link_is_up(self, node: str, network: str) -> bool:
-        """Whether the cable of ``node`` in ``network`` is in, on the switch's side."""
+        """Return whether the cable of ``node`` in ``network`` is connected on the switch's side."""
         listing = json.loads(self.run(["nft", "-j", "list", "set", "bridge", _LINKS_TABLE, "cut"]))
         cut = next(item["set"].get("elem", []) for item in listing["nftables"] if "set" in item)
         return self.tap(node, network) not in cut
 
     def answers_arp(self, node: str, network: str, within: float) -> bool:
-        """Whether ``node`` answers an ARP probe (RFC 5227, sender 0.0.0.0) on ``network`` within so many seconds:
-        an observation of a cable that depends on nothing that cuts cables."""
-        from scapy.layers.l2 import ARP, Ether  # 0.4 s to import: only when needed
-        wanted = str(address(self.topology, node, network))
+        """Return whether ``node`` answers an ARP probe (RFC 5227, sender 0.0.0.0) on ``network`` in ``within`` seconds.
+
+        This observes a cable independently of the mechanisms that cut cables.
+        """
+        from scapy.layers.l2 import ARP, Ether  # imported lazily: it takes 0.4 s
+        node_address = str(address(self.topology, node, network))
         with self.packet_socket(self.bridge(network), ETH_P_ARP) as sock:
-            own = ":".join(f"{byte:02x}" for byte in sock.getsockname()[4])
-            probe = bytes(Ether(dst="ff:ff:ff:ff:ff:ff", src=own) / ARP(op="who-has", hwsrc=own, psrc="0.0.0.0",
-                                                                       pdst=wanted))
+            bridge_mac = ":".join(f"{byte:02x}" for byte in sock.getsockname()[4])
+            probe = bytes(Ether(dst="ff:ff:ff:ff:ff:ff", src=bridge_mac) / ARP(op="who-has", hwsrc=bridge_mac, psrc="0.0.0.0",
+                                                                       pdst=node_address))
             deadline = Deadline(HOST_CLOCK, within)
-            while (left := deadline.remaining_s) > 0:
+            while (remaining_s := deadline.remaining_s) > 0:
                 sock.send(probe)
-                again = Deadline(HOST_CLOCK, min(0.1, left))
-                while (wait := again.remaining_s) > 0:
-                    sock.settimeout(wait)
+                retry = Deadline(HOST_CLOCK, min(0.1, remaining_s))
+                while (wait_s := retry.remaining_s) > 0:
+                    sock.settimeout(wait_s)
                     try:
                         packet = Ether(sock.recv(2048))
                     except TimeoutError:
                         break
-                    if ARP in packet and packet[ARP].op == 2 and packet[ARP].psrc == wanted:
+                    if ARP in packet and packet[ARP].op == 2 and packet[ARP].psrc == node_address:
                         return True
         return False
 
     def mac(self, node: str, network: str) -> str:
-        """The MAC address of ``node``'s card in ``network``."""
+        """Return the MAC address of ``node`` in ``network``."""
         return mac(self.topology, node, network)
 
     def close(self) -> None:
-        """Removes the namespace and all that is in it. May be repeated."""
+        """Remove the namespace and everything in it. Idempotent."""
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1

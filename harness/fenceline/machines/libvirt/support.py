@@ -1,4 +1,4 @@
-"""What the libvirt machines need of libvirt: the hypervisor, one boot of a domain, its process and disk."""
+"""Support for libvirt machines: the shared connection, the state of one boot, and disk images."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from fenceline.machines.libvirt.daemon import Libvirtd
 from fenceline.machines.libvirt.domain import Hypervisor
 from fenceline.machines.protocol import DriverContext
 
-#: Seconds for libvirt to notice that a QEMU is gone.
-STOP_LIMIT = 10.0
+#: The time that libvirt may take to notice that a QEMU has exited.
+STOP_TIMEOUT_S = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class Hypervisors:
-    """What all machines of a driver share; ``daemon`` is None where the user's own libvirt runs them."""
+class HypervisorConnection:
+    """The state that all machines of a driver share. ``daemon`` is None if the user's own libvirt runs them."""
 
     context: DriverContext
     connection: libvirt.virConnect
@@ -38,9 +38,16 @@ class Hypervisors:
 
 @dataclass(slots=True, eq=False)
 class Boot:
-    """A domain from its start to its end. ``pid`` and ``started`` (clock ticks) of its QEMU are None where they
-    can't be known; ``console`` is what it has said. ``gone`` and ``panicked`` are set by libvirt's event thread, which
-    takes no lock."""
+    """One boot of a domain, from its start to its stop.
+
+    Attributes:
+        console: Its console output.
+        pid: QEMU's pid, or None if unknown.
+        started: QEMU's start time in clock ticks, or None if unknown.
+        entries: Its open journal entries.
+        gone: Set by libvirt's event thread when the domain has stopped.
+        panicked: Set by libvirt's event thread when the guest has panicked.
+    """
 
     domain: libvirt.virDomain
     console: FileTail
@@ -52,27 +59,28 @@ class Boot:
 
 
 @contextlib.contextmanager
-def machine_errors(what: str, detail: Callable[[], str] = lambda: "") -> Iterator[None]:
-    """libvirt's errors become ``MachineError``s that begin with ``what``; ``detail`` is asked for when one does."""
+def machine_errors(message: str, detail: Callable[[], str] = lambda: "") -> Iterator[None]:
+    """Translate libvirt's errors into a ``MachineError`` that begins with ``message`` and has ``detail()``."""
     try:
         yield
     except libvirt.libvirtError as error:
-        raise MachineError(f"{what}: {error}", detail()) from error
+        raise MachineError(f"{message}: {error}", detail()) from error
 
 
 def base_image(rootfs: Path) -> Path:
-    """A copy of the raw image ``rootfs`` beside it, for QEMU alone: a UML node locks the whole of its base, and
-    QEMU takes that for a writer and refuses to start. Made once for an image (seconds, 1 GB).
+    """Return QEMU's own copy of the raw image ``rootfs``. It is made once per image (some seconds, 1 GB).
+
+    A UML node locks its entire base file. QEMU mistakes that lock for a writer and refuses to start.
 
     Raises:
-        HostError: it can't be copied.
+        HostError: If the image cannot be copied.
     """
     copy = rootfs.with_name(f"{rootfs.stem}.qemu{rootfs.suffix}")
     if not has_sizes(copy.parent, {copy.name: rootfs.stat().st_size}):
         draft = copy.with_name(f"{copy.name}.{os.getpid()}.{threading.get_ident()}")
         try:
             copy_file(rootfs, draft)
-            draft.chmod(0o444)  # whatever the umask: QEMU runs as another user
+            draft.chmod(0o444)  # regardless of the umask: QEMU runs as another user
             draft.replace(copy)
         finally:
             draft.unlink(missing_ok=True)
@@ -80,41 +88,41 @@ def base_image(rootfs: Path) -> Path:
 
 
 def copy_file(source: Path, target: Path) -> None:
-    """Holes stay holes; shares blocks where the file system can.
+    """Copy a file, keeping it sparse and sharing blocks where the file system can.
 
     Raises:
-        HostError: it can't be copied within ten minutes.
+        HostError: If the copy fails or takes more than ten minutes.
     """
     run_tool(["cp", "--reflink=auto", "--sparse=always", str(source), str(target)], f"can't copy {source}")
 
 
-def run_tool(command: list[str], what: str) -> None:
-    """Runs ``command`` to its end.
+def run_tool(command: list[str], message: str) -> None:
+    """Run ``command`` to completion.
 
     Raises:
-        HostError: it fails; begins with ``what``.
+        HostError: If it fails. The text begins with ``message``.
     """
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise HostError(f"{what}: {error}") from error
-    if done.returncode:
-        raise HostError(f"{what}: {done.stderr.strip()}")
+        raise HostError(f"{message}: {error}") from error
+    if result.returncode:
+        raise HostError(f"{message}: {result.stderr.strip()}")
 
 
-def make_overlay(overlay: Path, rootfs: Path, form: str = "raw") -> None:
-    """A new qcow2 file whose base is the image ``rootfs``, of that format.
+def make_overlay(overlay: Path, rootfs: Path, disk_format: str = "raw") -> None:
+    """Create a qcow2 file backed by the image ``rootfs``, which has ``disk_format``.
 
     Raises:
-        HostError: qemu-img can't make it.
+        HostError: If qemu-img fails.
     """
     overlay.touch()
-    # qemu-img parses the base, which may be somebody's own disk
+    # qemu-img parses the base, which may be a user-supplied disk.
     sandbox = Sandbox(readable=[rootfs], writable=[overlay])
     try:
-        done = sandbox.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", form, "-b", str(rootfs), str(overlay)],
+        result = sandbox.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", disk_format, "-b", str(rootfs), str(overlay)],
                            timeout_s=600)
-        problem = done.stdout.strip() if done.returncode else None
+        problem = result.stdout.strip() if result.returncode else None
     except subprocess.TimeoutExpired as error:
         problem = str(error)
     if problem is not None:

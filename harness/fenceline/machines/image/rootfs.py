@@ -1,4 +1,4 @@
-"""The guest image's root file system and kernel for QEMU, as mmdebstrap makes them of ``recipe/``."""
+"""Builds the guest image's root file system and QEMU kernel from ``recipe/``, using mmdebstrap."""
 
 from __future__ import annotations
 
@@ -16,50 +16,51 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.paths import create_file
 from fenceline.host.sandbox import Sandbox
-from fenceline.machines.apt import read_host, release_sources
+from fenceline.machines.image.apt import read_host_sources, release_sources
 from fenceline.machines.kinds import ImageKernel
 from fenceline.model.apt_source import source_paths
 from fenceline.model.guest import Guest
 
-RECIPE = Path(__file__).with_name("recipe")
-#: What a release wants done beside the recipe before its last step, in NAME.sh, run inside the new root, and which
-#: packages it takes in the place of the recipe's, in NAME.txt; and in whose place it is taken for another one.
-RELEASES = Path(__file__).with_name("releases")
-_AS = {"sid": "trixie"}
-ROOTFS_SIZE = 3 * 2**30  # bytes; a sparse file: what is unused takes no room on the host
-TICK = 10.0  # seconds between two "still at it" lines
+RECIPE = Path(__file__).parents[1] / "recipe"
+#: Adjustments for each release. NAME.sh runs inside the new root before the recipe's last step. NAME.txt lists the
+#: packages that replace the recipe's.
+RELEASES = Path(__file__).parents[1] / "releases"
+#: Releases that use the adjustments of another one.
+_RELEASE_ALIASES = {"sid": "trixie"}
+ROOTFS_SIZE = 3 * 2**30  # bytes; the file is sparse, so unused blocks take no space on the host
+PROGRESS_INTERVAL_S = 10.0
 # A fixed identity for the file system, so that two builds of one recipe can be compared.
 FS_UUID = "fe4ce11e-0000-4000-8000-00000000f11e"
 #: The files of a finished image.
 OUTPUTS = ("rootfs.ext4", "vmlinuz", "initrd", "packages.txt")
-#: What apt and mmdebstrap need of the host's /etc to find and trust a mirror. apt's auth.conf is not among them.
+#: The files in the host's /etc that apt and mmdebstrap need to find and trust a mirror. auth.conf is left out.
 _HOST_FILES_FOR_APT = tuple(Path("/etc", name) for name in (
     "resolv.conf", "hosts", "nsswitch.conf", "passwd", "group", "ssl/certs", "apt/trusted.gpg", "apt/trusted.gpg.d"))
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
 
 
 class ImageError(HostError):
-    """The image could not be built: what failed, where to look, what to do."""
+    """The image could not be built. The message gives the cause, the log and the remedy."""
 
 
 @dataclass(frozen=True)
 class PackageList:
-    """What ``packages.txt`` asks for."""
+    """The contents of ``packages.txt``."""
 
     install: tuple[str, ...]
     extract: tuple[str, ...]  # only unpacked, not installed
 
 
 def read_packages(text: str) -> PackageList:
-    """Parse the package list: a name, or "extract NAME", per line; # begins a comment.
+    """Parse the package list: one name, or "extract NAME", per line; # begins a comment.
 
     Raises:
-        ImageError: a line is neither.
+        ImageError: If a line has another form.
     """
     install, extract = [], []
     for number, line in enumerate(text.splitlines(), 1):
-        words = line.split("#")[0].split()
-        match words:
+        fields = line.split("#")[0].split()
+        match fields:
             case []:
                 pass
             case ["extract", name]:
@@ -71,22 +72,22 @@ def read_packages(text: str) -> PackageList:
     return PackageList(tuple(install), tuple(extract))
 
 
-def packages_of(release: str) -> PackageList:
-    """What the recipe asks for, as ``release`` has it.
+def packages_for(release: str) -> PackageList:
+    """Return the recipe's packages, with the replacements for ``release`` applied.
 
     Raises:
-        ImageError: a line of the lists can't be read, or replaces what the recipe does not have.
+        ImageError: If a line is malformed, or replaces a package that is not in the recipe.
     """
-    asked = read_packages((RECIPE / "packages.txt").read_text())
-    own = _of_release(release, "txt")
-    install = list(asked.install)
-    for line in own.read_text().splitlines() if own else ():
-        name, *instead = line.split("#")[0].split() or [""]
-        if name and (name not in install or not instead):
-            raise ImageError(f"{own}: {line!r}: the name of a package of the recipe, then what is taken in its place")
+    recipe_packages = read_packages((RECIPE / "packages.txt").read_text())
+    replacements_file = _release_file(release, "txt")
+    install = list(recipe_packages.install)
+    for line in replacements_file.read_text().splitlines() if replacements_file else ():
+        name, *replacements = line.split("#")[0].split() or [""]
+        if name and (name not in install or not replacements):
+            raise ImageError(f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its replacements")
         if name:
-            install[install.index(name):install.index(name) + 1] = instead
-    return PackageList(tuple(install), asked.extract)
+            install[install.index(name):install.index(name) + 1] = replacements
+    return PackageList(tuple(install), recipe_packages.extract)
 
 
 def make_rootfs(
@@ -105,14 +106,14 @@ def make_rootfs(
     Raises:
         ImageError: it failed; or the host's apt knows no mirror of Debian.
     """
-    packages = packages_of(guest.release)
+    packages = packages_for(guest.release)
     layer, scratch = work / "layer", work / "scratch"
-    install_script, customize_script = _lay_out(layer, guest, packages)
+    install_script, customize_script = _prepare_layer(layer, guest, packages)
     shutil.copytree(RECIPE, layer / "recipe")
     create_file(layer, "hook.sh", _hook(layer, scratch, kernels, packages, install_script), 0o755)
     scratch.mkdir()
     outputs = [create_file(result, name, "") for name in OUTPUTS]
-    host_sources = release_sources(guest.release, read_host())
+    host_sources = release_sources(guest.release, read_host_sources())
     sources = [*host_sources, *guest.sources]
     # Of the guest's sources, only the paths that were checked when its topology was loaded are shown to apt.
     local_paths = [*_local_paths(host_sources), *(Path(path) for line in guest.sources for path in source_paths(line))]
@@ -123,12 +124,12 @@ def make_rootfs(
         readable=[path for path in (*_HOST_FILES_FOR_APT, *local_paths) if path.exists()],
         environment={**offline.environment, **{name: os.environ[name] for name in _PROXIES if name in os.environ}})
     exporting = replace(offline, readable=[Path("/etc/mke2fs.conf")], writable=[scratch, *outputs])
-    stages = _Stages(progress)
-    _run_logged(online, _mmdebstrap(guest, packages, layer / "hook.sh", sources), log, stages)
+    build_progress = _BuildProgress(progress)
+    _run_logged(online, _mmdebstrap(guest, packages, layer / "hook.sh", sources), log, build_progress)
     name_root = f"root={shlex.quote(str(scratch / 'root'))}\n"
     if customize_script:
-        _run_logged(offline, ["sh", "-euc", name_root + customize_script], log, stages)
-    _run_logged(exporting, ["sh", "-euc", name_root + _export_script(result)], log, stages)
+        _run_logged(offline, ["sh", "-euc", name_root + customize_script], log, build_progress)
+    _run_logged(exporting, ["sh", "-euc", name_root + _export_script(result)], log, build_progress)
     for path in outputs:
         os.chown(path, os.geteuid(), os.getegid())
         path.chmod(0o444 if path.suffix == ".ext4" else 0o644)
@@ -142,12 +143,12 @@ def _mmdebstrap(guest: Guest, packages: PackageList, hook: Path, sources: Sequen
         "--format=null",
         "--skip=cleanup",  # the hook has copied the system by then, and the recipe has removed what the cleanup needs
         '--aptopt=APT::Install-Recommends "false"',
-        # A mirror of stored packages may be older than its own signature's term.
+        # A caching mirror may serve a Release file past its Valid-Until date.
         '--aptopt=Acquire::Check-Valid-Until "false"',
         '--aptopt=Acquire::Languages "none"',
         '--aptopt=Acquire::Retries "2"',
         *_proxy_options(),
-        "--dpkgopt=force-unsafe-io",  # what is half done is thrown away
+        "--dpkgopt=force-unsafe-io",  # an interrupted build is discarded anyway
         *[f"--dpkgopt=path-exclude=/usr/share/{d}/*" for d in ("man", "doc", "locale", "info")],
         f"--include={','.join([*packages.install, *sorted(guest.packages)])}",
         f"--customize-hook={shlex.quote(str(hook))} \"$1\"",
@@ -158,50 +159,50 @@ def _mmdebstrap(guest: Guest, packages: PackageList, hook: Path, sources: Sequen
 
 
 def _local_paths(sources: Sequence[str]) -> list[Path]:
-    """The repositories and keyrings on this host that the host's own sources name."""
+    """Return the local repositories and keyrings that the host's sources name."""
     return [Path(path) for line in sources for path in re.findall(r"\b(?:file:|copy:|signed-by=)/*(/[^\s\]]+)", line)]
 
 
 def _proxy_options() -> list[str]:
-    """The host's apt proxy, which mmdebstrap's own apt configuration does not know."""
-    asked = subprocess.run(["apt-config", "dump"], capture_output=True, text=True)
-    lines = re.findall(r'^(Acquire::(?:http|https)::Proxy "[^"]+");', asked.stdout, re.MULTILINE)
+    """Return options that pass on the host's apt proxy, since mmdebstrap has its own apt configuration."""
+    result = subprocess.run(["apt-config", "dump"], capture_output=True, text=True)
+    lines = re.findall(r'^(Acquire::(?:http|https)::Proxy "[^"]+");', result.stdout, re.MULTILINE)
     return [f"--aptopt={line}" for line in lines]
 
 
-def _of_release(release: str, suffix: str) -> Path | None:
-    found = RELEASES / f"{_AS.get(release, release)}.{suffix}"
-    return found if found.is_file() else None
+def _release_file(release: str, suffix: str) -> Path | None:
+    path = RELEASES / f"{_RELEASE_ALIASES.get(release, release)}.{suffix}"
+    return path if path.is_file() else None
 
 
 def release_script(release: str) -> Path | None:
-    """What ``release`` wants done in the new root before the recipe's last step; None where that is nothing."""
-    return _of_release(release, "sh")
+    """Return the script that ``release`` runs in the new root before the recipe's last step, or None."""
+    return _release_file(release, "sh")
 
 
 def release_files(release: str) -> list[Path]:
-    """All that ``release`` has of its own beside the recipe."""
-    return [path for suffix in ("sh", "txt") if (path := _of_release(release, suffix))]
+    """Return the adjustment files of ``release``."""
+    return [path for suffix in ("sh", "txt") if (path := _release_file(release, suffix))]
 
 
 def deb_files(guest: Guest) -> list[Path]:
-    """The packages that ``guest`` lays over its release's, as files.
+    """Return the .deb files that ``guest`` installs on top of its release.
 
     Raises:
-        ImageError: one of them is not there, or a folder has none.
+        ImageError: If a file does not exist, or a folder contains no package.
     """
-    found = []
+    debs = []
     for name in guest.debs:
         path = Path(name).expanduser()
         files = sorted(path.glob("*.deb")) if path.is_dir() else [path] if path.is_file() else []
-        if not files or any(one.suffix != ".deb" for one in files):
+        if not files or any(file.suffix != ".deb" for file in files):
             raise ImageError(f"debs: {name}: {'no Debian package' if path.exists() else 'no such file or folder'}; "
                              "name a file NAME.deb or a folder of them")
-        found += files
-    return found
+        debs += files
+    return debs
 
 
-def _lay_out(layer: Path, guest: Guest, packages: PackageList) -> tuple[str, str]:
+def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[str, str]:
     """Put what ``guest`` adds to the recipe into the new folder ``layer``.
 
     Returns:
@@ -244,7 +245,8 @@ def _lay_out(layer: Path, guest: Guest, packages: PackageList) -> tuple[str, str
 
 
 def _hook(layer: Path, scratch: Path, kernels: Sequence[ImageKernel], packages: PackageList, install: str) -> str:
-    """The script that mmdebstrap runs on the installed packages in $1. It leaves the system in ``scratch``/root."""
+    """Return the script that mmdebstrap runs on the installed packages in $1. It copies the system to ``scratch``/root.
+    """
     modules = "\n".join(f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} '
                         f'"$root/usr/lib/modules/{kernel.version}"' for kernel in kernels)
     return f"""#!/bin/sh
@@ -277,7 +279,7 @@ mkdir "$scratch/root/dev/pts" "$scratch/root/dev/shm"
 
 
 def _export_script(result: Path) -> str:
-    """The script that writes ``OUTPUTS`` in ``result`` from the system in $root, where the owners are still right."""
+    """Return the script that writes ``OUTPUTS`` to ``result`` from the system in $root, preserving file owners."""
     return f"""
 cd {shlex.quote(str(result))}
 echo 'fenceline: writing the file system'
@@ -296,40 +298,40 @@ E2FSPROGS_FAKE_TIME=$when mkfs.ext4 -q -F -m 0 -N 262144 -L fenceline -U {FS_UUI
 """
 
 
-class _Stages:
-    """Turns mmdebstrap's lines into a few words of progress, and remembers its last error."""
+class _BuildProgress:
+    """Turns mmdebstrap's output into short progress messages, and keeps its first error."""
 
     def __init__(self, progress: Callable[[str], None]) -> None:
         self._progress = progress
-        self._begun = HOST_CLOCK.now()
+        self._start_s = HOST_CLOCK.now()
         self._stage = "starting"
-        self.last_error = ""
+        self.first_error = ""
 
     def line(self, text: str) -> None:
         if match := re.match(r"I: (?!success)(.+?)\.*$|fenceline: (.+)|(initrd: .+|modules of .+)", text):
             self._stage = next(g for g in match.groups() if g)
             self._progress(f"{self._elapsed()} {self._stage}")
         elif re.match(r"E:|W: Failed|mkfs|sh:|cp:|.*[Nn]o space left", text) or "error:" in text:
-            self.last_error = text.strip() if not self.last_error else self.last_error
+            self.first_error = text.strip() if not self.first_error else self.first_error
 
     def tick(self) -> None:
         self._progress(f"{self._elapsed()} still {self._stage}")
 
     def _elapsed(self) -> str:
-        return f"{HOST_CLOCK.now() - self._begun:4.0f} s"
+        return f"{HOST_CLOCK.now() - self._start_s:4.0f} s"
 
 
-def _run_logged(sandbox: Sandbox, command: list[str], log: Path, stages: _Stages) -> None:
+def _run_logged(sandbox: Sandbox, command: list[str], log: Path, build_progress: _BuildProgress) -> None:
     """Run one stage of the build, with its output in ``log``.
 
     Raises:
-        ImageError: it failed.
+        ImageError: If the stage fails.
     """
     ended = threading.Event()
 
     def ticker() -> None:
-        while not ended.wait(TICK):
-            stages.tick()
+        while not ended.wait(PROGRESS_INTERVAL_S):
+            build_progress.tick()
 
     threading.Thread(target=ticker, daemon=True).start()
     try:
@@ -338,21 +340,20 @@ def _run_logged(sandbox: Sandbox, command: list[str], log: Path, stages: _Stages
             for line in child.stdout:
                 out.write(line)
                 out.flush()
-                stages.line(line.rstrip())
+                build_progress.line(line.rstrip())
             child.wait()
     finally:
         ended.set()
     if child.returncode:
-        raise ImageError(_explain(child.returncode, stages.last_error, log))
+        raise ImageError(_failure_message(child.returncode, build_progress.first_error, log))
 
 
-def _explain(code: int, error: str, log: Path) -> str:
+def _failure_message(code: int, error: str, log: Path) -> str:
     text = log.read_text(errors="replace")
     tail = error or f"exit status {code}"
     if re.search(r"NO_PUBKEY|EXPKEYSIG|is not signed", text):
         return (
-            "can't build the guest image: this host's keyring does not know the keys of the guest's release; "
-            f"apt-get install debian-archive-keyring, newer where it is there already; log: {log}"
+            f"can't build the guest image: this host's keyring does not know the keys of the guest's release; install or upgrade it: apt-get install debian-archive-keyring; log: {log}"
         )
     if re.search(r"Could not (resolve|connect)|Failed to fetch|Temporary failure resolving", text):
         return (
@@ -360,5 +361,5 @@ def _explain(code: int, error: str, log: Path) -> str:
             f"answer; check the network and `apt-get update`, then try again; log: {log}"
         )
     if "No space left on device" in text:
-        return f"can't build the guest image: the disk is full; make room; log: {log}"
+        return f"can't build the guest image: the disk is full; free some space; log: {log}"
     return f"can't build the guest image: {tail}; log: {log}"

@@ -1,0 +1,124 @@
+"""Measures the switch: counts frames on taps, and sends marked frames to nodes.
+
+The measurements are independent of the rules that drop or delay frames. A tap shows what a guest sends before any rule
+applies, and what it receives after all of them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import selectors
+import socket
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.wait import Deadline
+from fenceline.machines.network.packets import Packets
+
+MARKER_ETHERTYPE = b"\x88\xb5"  # for local experiments (IEEE 802), so guests ignore it
+BROADCAST = b"\xff" * 6
+_DRAIN_TIMEOUT_S = 0.5  # limits reading the queued frames after a count: a busy network never runs out of them
+
+
+@dataclass(frozen=True, slots=True)
+class Watch:
+    """Selects the frames to count at ``tap``.
+
+    A frame counts if it comes from the MAC address ``source``, goes to ``target`` or a multicast address, and matches
+    ``packets``. A ``target`` of None accepts every destination.
+    """
+
+    tap: str
+    source: str
+    target: str | None = None
+    packets: Packets = Packets()
+
+    def counts(self, frame: bytes) -> bool:
+        """Return whether ``frame``, seen at the tap, counts."""
+        if frame[6:12] != mac_bytes(self.source):
+            return False
+        is_multicast = bool(frame[0] & 1)
+        is_for_target = self.target is None or frame[:6] == mac_bytes(self.target) or is_multicast
+        return is_for_target and self.packets.matches(frame, len(frame) - 14)
+
+
+@functools.cache
+def mac_bytes(text: str) -> bytes:
+    """Convert a MAC address such as "52:54:00:.." to its six bytes."""
+    return bytes.fromhex(text.replace(":", ""))
+
+
+def count_frames(fabric: Any, watches: Sequence[Watch], seconds: float,
+                 provoke: Callable[[], None] | None = None) -> list[int]:
+    """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it.
+
+    A tap that is listed earlier is opened earlier and closed later. List the receivers first, so that they miss no
+    frame that was counted at its sender.
+    """
+    counts = [0] * len(watches)
+    by_tap: dict[str, list[tuple[int, Watch]]] = {}
+    for number, watch in enumerate(watches):
+        by_tap.setdefault(watch.tap, []).append((number, watch))
+
+    def read(sock: socket.socket, tap_watches: Sequence[tuple[int, Watch]]) -> None:
+        frame = sock.recv(64, socket.MSG_DONTWAIT)
+        for number, watch in tap_watches:
+            counts[number] += watch.counts(frame)
+
+    sockets: list[tuple[socket.socket, Sequence[tuple[int, Watch]]]] = []
+    with selectors.DefaultSelector() as selector:
+        try:
+            for tap, tap_watches in by_tap.items():
+                sock = fabric.packet_socket(tap)
+                sockets.append((sock, tap_watches))
+                selector.register(sock, selectors.EVENT_READ, tap_watches)
+            if provoke is not None:
+                provoke()
+            deadline = Deadline(HOST_CLOCK, seconds)
+            while (remaining_s := deadline.remaining_s) > 0:
+                for key, _ in selector.select(remaining_s):
+                    read(key.fileobj, key.data)
+            drain_deadline = Deadline(HOST_CLOCK, _DRAIN_TIMEOUT_S)
+            for sock, tap_watches in reversed(sockets):
+                with contextlib.suppress(BlockingIOError):  # the queue is empty
+                    while not drain_deadline.has_passed:
+                        read(sock, tap_watches)
+        finally:
+            for sock, _ in sockets:
+                sock.close()
+    return counts
+
+
+def flood(fabric: Any, network: str, target: str, tap: str, rate: float, seconds: float,
+          size: int = 1000) -> tuple[int, int]:
+    """Send marked frames of ``size`` bytes to the MAC address ``target`` at ``rate`` bytes/s for ``seconds``.
+
+    Returns:
+        The bytes sent, and the bytes that left the switch at ``tap`` in that time.
+    """
+    # The frames are sent from the bridge device itself, which is the harness's side of the switch.
+    with fabric.packet_socket(fabric.bridge(network)) as sender, fabric.packet_socket(tap) as receiver:
+        frame = mac_bytes(target) + sender.getsockname()[4] + MARKER_ETHERTYPE + bytes(size - 14)
+        deadline = Deadline(HOST_CLOCK, seconds)
+        sent = delivered = 0
+        while (elapsed_s := deadline.elapsed_s) < seconds:
+            if sent < rate * elapsed_s:
+                sender.send(frame)
+                sent += size
+            delivered += _drain_marked_bytes(receiver, size)
+            if sent >= rate * elapsed_s:
+                HOST_CLOCK.sleep(0.001)
+        return sent, delivered + _drain_marked_bytes(receiver, size)
+
+
+def _drain_marked_bytes(sock: socket.socket, size: int) -> int:
+    count = 0
+    while True:
+        try:
+            if sock.recv(64, socket.MSG_DONTWAIT)[12:14] == MARKER_ETHERTYPE:
+                count += size
+        except BlockingIOError:
+            return count

@@ -1,0 +1,161 @@
+"""Driver-independent descriptions of packet faults: which packets to drop, and how to shape traffic.
+
+They are implemented by nftables and tc on host bridges (``fenceline.machines.network.bridge_rules``), or by the simulated switch.
+"""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+_ARP, _IPV4 = b"\x08\x06", b"\x08\x00"
+#: Protocol numbers of IPv4 (IANA).
+_PROTOCOLS = {"icmp": 1, "tcp": 6, "udp": 17, "vrrp": 112}
+_ECHO_REQUEST = 8
+
+#: A network card: (node, network).
+Card = tuple[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Packets:
+    """A packet filter. A packet must match every field that is set, so the default matches all packets.
+
+    Attributes:
+        protocol: One of arp, tcp, udp, vrrp and ping.
+        ports: Ranges (first, last) of destination ports, or of source ports if ``sender`` is true.
+        to: The destination IPv4 address.
+        announces: The IPv4 address that a gratuitous ARP packet announces.
+        above: A length in bytes, including the IP header, that the packet must exceed.
+    """
+
+    protocol: str = ""
+    ports: tuple[tuple[int, int], ...] = ()
+    sender: bool = False
+    to: str = ""
+    announces: str = ""
+    above: int = 0
+
+    @property
+    def nft(self) -> str:
+        """The filter as a match expression of nft's bridge family."""
+        terms = []
+        if self.protocol == "arp":
+            terms.append("ether type arp")
+        if self.protocol == "vrrp":
+            terms.append(f"ip protocol {_PROTOCOLS['vrrp']}")
+        if self.announces:
+            terms.append(f"arp saddr ip {self.announces} arp daddr ip {self.announces}")
+        if self.to:
+            terms.append(f"ip daddr {self.to}")
+        if self.protocol == "ping":
+            terms.append("icmp type echo-request")
+        if self.ports:
+            ports = [str(first) if first == last else f"{first}-{last}" for first, last in self.ports]
+            terms.append(f"{self.protocol} {'sport' if self.sender else 'dport'} "
+                         f"{ports[0] if len(ports) == 1 else '{ ' + ', '.join(ports) + ' }'}")
+        if self.above:
+            terms.append(f"meta length > {self.above}")
+        return " ".join(terms)
+
+    def matches(self, frame: bytes, length: int) -> bool:
+        """Return whether the Ethernet ``frame`` matches.
+
+        ``length`` is the length of its packet, or with segmentation offload that of the longest segment.
+        """
+        if self.above and length <= self.above:
+            return False
+        if self.protocol == "arp":
+            return frame[12:14] == _ARP and (not self.announces or (
+                frame[28:32] == frame[38:42] == _ip_bytes(self.announces)))
+        if not self.protocol and not self.to:
+            return True
+        if frame[12:14] != _IPV4 or len(frame) < 38 or (self.to and frame[30:34] != _ip_bytes(self.to)):
+            return False
+        payload_offset = 14 + (frame[14] & 15) * 4
+        # later fragments have no ports or ICMP type
+        is_first_fragment = not int.from_bytes(frame[20:22], "big") & 0x1FFF
+        if self.protocol == "ping":
+            return frame[23] == _PROTOCOLS["icmp"] and is_first_fragment and frame[payload_offset] == _ECHO_REQUEST
+        if self.protocol and frame[23] != _PROTOCOLS[self.protocol]:
+            return False
+        if not self.ports:
+            return True
+        start = payload_offset if self.sender else payload_offset + 2
+        port = int.from_bytes(frame[start:start + 2], "big")
+        return is_first_fragment and any(first <= port <= last for first, last in self.ports)
+
+
+@functools.cache  # called for each frame that passes a simulated switch
+def _ip_bytes(text: str) -> bytes:
+    return bytes(int(part) for part in text.split("."))
+
+
+@dataclass(frozen=True, slots=True)
+class Drop:
+    """The ``packets`` to drop if one of the cards ``senders`` sends them. None means any sender, including the harness.
+    """
+
+    packets: Packets
+    senders: Sequence[Card] | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Shaping:
+    """Traffic shaping for the packets that a card receives. Times are in seconds, shares in percent.
+
+    Attributes:
+        delay: The delay of each packet, plus or minus ``jitter``.
+        reordered: The share of packets that skip the delay.
+        bursts: The probabilities per packet that a good line turns bad, and that a bad line recovers.
+        period: The interval at which queued packets are delivered together.
+        rate: A limit in kbit/s, which excludes all other settings. A packet that would wait longer than 0.1 s is
+            dropped.
+    """
+
+    delay: float = 0.0
+    jitter: float = 0.0
+    reordered: float = 0.0
+    duplicated: float = 0.0
+    corrupted: float = 0.0
+    bursts: tuple[float, float] | None = None
+    period: float = 0.0
+    rate: float = 0.0
+
+    BURST = 6000  # bytes that pass at once
+    QUEUE = 0.1  # s
+
+    @property
+    def discipline(self) -> str:
+        """The name of tc's queueing discipline."""
+        return "tbf" if self.rate else "netem"
+
+    @property
+    def tc(self) -> list[str]:
+        """The shaping as arguments of ``tc qdisc add``."""
+        if self.rate:
+            return ["tbf", "rate", f"{self.rate:g}kbit", "burst", f"{self.BURST}", "latency",
+                    f"{self.QUEUE * 1000:g}ms"]
+        arguments = ["netem"]
+        if self.delay or self.period:
+            arguments += ["limit", "10000"]
+        if self.delay:
+            arguments += ["delay", f"{self.delay * 1e6:.0f}us"]
+        if self.jitter:
+            arguments += [f"{self.jitter * 1e6:.0f}us", "distribution", "normal"]
+        for option, percent in (("reorder", self.reordered), ("duplicate", self.duplicated), ("corrupt", self.corrupted)):
+            if percent:
+                arguments += [option, f"{percent:g}%"]
+        if self.bursts:
+            arguments += ["loss", "gemodel", *(f"{percent:.3f}%" for percent in self.bursts)]
+        if self.period:
+            arguments += ["slot", f"{self.period * 1e6:.0f}us"]
+        return arguments
+
+
+def parse_nft_counters(listing: str) -> dict[str, int]:
+    """Return {counter name: packets} from nft's JSON ``listing``."""
+    return {item["counter"]["name"]: item["counter"]["packets"]
+            for item in json.loads(listing)["nftables"] if "counter" in item}
