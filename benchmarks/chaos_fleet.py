@@ -20,7 +20,7 @@ import dask
 import distributed
 
 from fenceline.chaos import fleet
-from fenceline.workers.pool import Job
+from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan

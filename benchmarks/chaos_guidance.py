@@ -17,8 +17,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.generation.generator import ScheduleGenerator
-from fenceline.generation.guide import Guide
+from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.profile import Profile, load_profile
 from fenceline.chaos.schedule import SERVES_NOW, Schedule
 from fenceline.model.load import load_topology

@@ -26,8 +26,8 @@ from itertools import pairwise, product
 from pathlib import Path
 
 from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
-from fenceline.workers.pool import WorkerPool
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.workers.pool import WorkerPool
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.campaign_store import NAME, CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan

@@ -31,9 +31,9 @@ from typing import Any
 from benchmarks.chaos_guidance import WAYS, pair_of
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.workers.pool import WorkerPool
-from fenceline.generation.generator import ScheduleGenerator
-from fenceline.generation.guide import Guide
+from fenceline.chaos.workers.pool import WorkerPool
+from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan

@@ -88,7 +88,7 @@ def _spread(config: pytest.Config) -> None:
     """The scenarios are run elsewhere."""
     from fenceline.chaos.fleet import Fleet
     from fenceline.chaos.hypervisor import Hypervisor
-    from fenceline.workers.identity import identity
+    from fenceline.chaos.workers.identity import identity
     from fenceline.chaos.spread import Spread, run_here
     from fenceline.machines.drivers import AUTO
     if getattr(config.option, "numprocesses", None) or option(config, "deb"):

@@ -16,17 +16,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.workers import pool
+from fenceline.chaos.workers import pool
 from fenceline.chaos.campaign import EPISODES, Campaign
-from fenceline.workers.pool import WorkerPool
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
-from fenceline.generation.generator import ScheduleGenerator
-from fenceline.generation.guide import Guide
+from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.campaign_store import CampaignStore, CampaignFileError
 from fenceline.chaos.history import open_chaos_history
-from fenceline.results.summary import junit, summarize
-from fenceline.results.allure import write_allure
-from fenceline.results.page import campaign_page
+from fenceline.chaos.results.summary import junit, summarize
+from fenceline.chaos.results.allure import write_allure
+from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.profile import load_profile

@@ -8,11 +8,11 @@ import sys
 import pytest
 
 from fenceline.chaos.confirmation import ConfirmPlan, first_episode_per_finding
-from fenceline.workers.pool import WorkerPool
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.history import open_chaos_history
-from fenceline.results.summary import summarize
-from fenceline.results.page import campaign_page
+from fenceline.chaos.results.summary import summarize
+from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.cli.commands.nightly import confirm, write_night
 from tests.chaos.test_campaign import PLAN, Night

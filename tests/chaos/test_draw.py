@@ -12,8 +12,8 @@ import pytest
 import yaml
 
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.generation.generator import Hit, ScheduleGenerator
-from fenceline.generation.moments import failover_moments
+from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
+from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.profile import Profile, known_profiles, load_profile
 from fenceline.chaos.schedule import SERVES_NOW, Action, check, dump_schedule, parse_schedule
 from fenceline.chaos.survive import Survival, Taken
@@ -27,7 +27,7 @@ from fenceline.scenario.anchors import moment
 TOPOLOGIES = [path.stem for path in known_topologies()]
 _DIGEST = """
 import hashlib
-from fenceline.generation.generator import Repertoire
+from fenceline.chaos.generation.generator import Repertoire
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import dump_schedule
 from fenceline.model.load import load_topology

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text, injection_step
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import SERVES_NOW, parse_schedule, resolved

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from fenceline.chaos.campaign import Campaign
-from fenceline.workers.pool import Job
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.workers.pool import Job
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import load_profile

@@ -7,8 +7,8 @@ from collections import Counter
 import pytest
 
 from benchmarks.chaos_guidance import Model
-from fenceline.generation.generator import Hit, ScheduleGenerator
-from fenceline.generation.guide import Guide
+from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
+from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import Profile, load_profile

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from fenceline.workers.pool import Job
+from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.fleet import packed
 from fenceline.chaos.hypervisor import Hypervisor
 from tests.chaos.test_spread import FAILS
@@ -23,7 +23,7 @@ _THERE = f"""\
 import sys
 sys.path.insert(0, {str(ROOT)!r})
 from fenceline.chaos.hypervisor import serve
-from fenceline.workers.identity import identity
+from fenceline.chaos.workers.identity import identity
 assert sys.argv[1:] == ["worker", "-"], sys.argv
 serve({{**identity(), **CHANGES}}, sys.stdin, sys.stdout)
 """

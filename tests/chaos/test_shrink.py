@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import Schedule, parse_schedule

@@ -22,7 +22,7 @@ _WORKER = """
 import asyncio, sys
 from distributed import Worker
 from fenceline.chaos.fleet import CLUSTER, open_here
-from fenceline.workers.identity import identity
+from fenceline.chaos.workers.identity import identity
 open_here(identity(), ("false",), 1)
 async def go():
     async with Worker(sys.argv[1], nthreads=1, resources={CLUSTER: 1}, dashboard=False, death_timeout=300) as worker:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.workers.pool import WorkerPool
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import dump_schedule, parse_schedule

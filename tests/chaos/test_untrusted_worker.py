@@ -18,7 +18,7 @@ import pytest
 from fenceline.chaos import archive
 from fenceline.chaos.archive import BadArchiveError, packed, unpack
 from fenceline.chaos.campaign import Campaign
-from fenceline.workers.pool import Job
+from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.fleet import CLUSTER, Fleet
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
@@ -181,7 +181,7 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
                json.dumps({"outcome": json.dumps({"reports": reports, "said": ""}), "folder": folder})]
     script = "".join(f"read order; printf '%s\\n' {shlex.quote(answer)}\n" for answer in answers)
     (tmp_path / "there").write_text(f"#!/bin/sh\necho '{{}}'\n{script}")
-    anyone = "import fenceline.workers.identity\nfenceline.chaos.identity.identity = dict\n"
+    anyone = "import fenceline.chaos.workers.identity\nfenceline.chaos.identity.identity = dict\n"
     done = session(tmp_path, *[PASSES] * 4, options=("--fenceline-libvirt-uri", where), conftest=CONFTEST + anyone)
     assert "1 passed" in done.output and "3 errors" in done.output and "Traceback" not in done.output, done.output
     assert (tmp_path / "runs" / "old" / "run.json").read_text() == "mine"

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.plan import load_plan
 from fenceline.chaos.profile import load_profile
 from fenceline.cli import main, make_parser

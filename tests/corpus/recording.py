@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.local_runner import episode_runner
 from fenceline.core.project import current_project

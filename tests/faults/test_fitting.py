@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault

@@ -19,7 +19,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check, dump_schedule, topology_of

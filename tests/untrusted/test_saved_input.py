@@ -44,7 +44,7 @@ def pytest_calls(monkeypatch):
     calls = []
     monkeypatch.setattr(pytest, "main", lambda arguments, plugins: calls.append(arguments))
     monkeypatch.setattr(local_runner, "ClusterPool", lambda *_, **__: pytest.fail("machines would be built"))
-    monkeypatch.setattr("fenceline.workers.pool.WorkerPool", lambda *_, **__: pytest.fail("workers would be started"))
+    monkeypatch.setattr("fenceline.chaos.workers.pool.WorkerPool", lambda *_, **__: pytest.fail("workers would be started"))
     return calls
 
 

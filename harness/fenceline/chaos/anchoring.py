@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from fenceline.generation.moments import failover_moments
+from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.outcome import Outcome
 from fenceline.judge.verdict import load_run
 from fenceline.model.load import TopologyError

@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
-from fenceline.workers.pool import WorkerPool, WorkerMessage, Job
+from fenceline.chaos.workers.pool import WorkerPool, WorkerMessage, Job
 from fenceline.chaos.disk_limit import enforce_limit, trim
-from fenceline.generation.generator import ScheduleGenerator
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.fleet import Fleet
-from fenceline.generation.guide import Guide
+from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import Plan

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.chaos.archive import packed, unpack
-from fenceline.workers.pool import STOP_TIMEOUT_S, WorkerPool, WorkerMessage, Job
+from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, WorkerPool, WorkerMessage, Job
 from fenceline.chaos.tls import endpoint
 from fenceline.chaos.worker_answer import failure, receive
 from fenceline.cluster.builder import open_journal, run_folder

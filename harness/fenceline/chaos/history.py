@@ -10,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.generation.generator import Hit
+from fenceline.chaos.generation.generator import Hit
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, parse_schedule
 from fenceline.chaos.states import course_key

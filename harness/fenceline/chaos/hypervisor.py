@@ -20,7 +20,7 @@ from typing import Any, TextIO
 from urllib.parse import parse_qs, urlsplit
 
 from fenceline.chaos.archive import MAX_TEXT_BYTES
-from fenceline.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
+from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
 from fenceline.chaos.fleet import difference
 from fenceline.chaos.spread import run_here
 from fenceline.chaos.worker_answer import failure, receive

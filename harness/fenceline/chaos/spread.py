@@ -25,7 +25,7 @@ import pytest
 from pydantic import AfterValidator, BaseModel, Field, ValidationError
 
 from fenceline.chaos.archive import BadArchiveError, packed, unpack
-from fenceline.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
+from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
 from fenceline.chaos.fleet import is_cancelled, running_job
 from fenceline.chaos.worker_answer import PYTEST_ORIGIN, redraw_page
 from fenceline.core.clock import HOST_CLOCK

@@ -75,8 +75,8 @@ def run(args: argparse.Namespace) -> int:
     import random
 
     from fenceline.chaos.random_stream import RandomStream
-    from fenceline.generation.generator import ScheduleGenerator
-    from fenceline.generation.guide import Guide
+    from fenceline.chaos.generation.generator import ScheduleGenerator
+    from fenceline.chaos.generation.guide import Guide
     from fenceline.chaos.history import open_chaos_history
     from fenceline.chaos.profile import load_profile
     from fenceline.chaos.schedule import dump_schedule

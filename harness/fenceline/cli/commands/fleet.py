@@ -52,7 +52,7 @@ def worker(args: argparse.Namespace) -> int:
     """Run the jobs of a scheduler until Ctrl-C, or those that come by a pipe until it is closed."""
     from fenceline.chaos.fleet import CLUSTER, close_here, distributed, open_here, unreachable
     from fenceline.chaos.hypervisor import BY_PIPE
-    from fenceline.workers.identity import identity
+    from fenceline.chaos.workers.identity import identity
     from fenceline.chaos.tls import endpoint
     from fenceline.chaos.worker import worker_command
     from fenceline.report.history import NAME
@@ -89,7 +89,7 @@ def worker(args: argparse.Namespace) -> int:
 
 def _serve_pipe() -> int:
     from fenceline.chaos.hypervisor import serve
-    from fenceline.workers.identity import identity
+    from fenceline.chaos.workers.identity import identity
 
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)  # other output must not mix with the answers

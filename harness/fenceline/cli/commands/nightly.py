@@ -20,18 +20,18 @@ from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
     from fenceline.chaos.confirmation import FindingKey
-    from fenceline.workers.pool import WorkerPool
-    from fenceline.generation.generator import ScheduleGenerator
-    from fenceline.generation.guide import Guide
+    from fenceline.chaos.workers.pool import WorkerPool
+    from fenceline.chaos.generation.generator import ScheduleGenerator
+    from fenceline.chaos.generation.guide import Guide
     from fenceline.chaos.campaign_store import CampaignStore
-    from fenceline.results.summary import CampaignSummary
+    from fenceline.chaos.results.summary import CampaignSummary
     from fenceline.chaos.plan import Plan
 
 
 def nightly(args: argparse.Namespace) -> int:
     """Plays a plan's episodes until its time is over, or goes on with a campaign, and writes its report."""
     from fenceline.chaos.campaign import Campaign
-    from fenceline.workers.pool import WorkerPool
+    from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.plan import load_plan
     from fenceline.chaos.worker import worker_command
@@ -51,7 +51,7 @@ def nightly(args: argparse.Namespace) -> int:
     ledger.check(project.topologies)
     if args.scheduler:
         from fenceline.chaos.fleet import Fleet
-        from fenceline.workers.identity import identity
+        from fenceline.chaos.workers.identity import identity
         crew = Fleet(args.scheduler, identity(), say, certificates=args.certificates)
     else:
         crew = WorkerPool(worker_command(plan.driver, history, plan.reuse), plan.clusters)
@@ -79,7 +79,7 @@ def nightly(args: argparse.Namespace) -> int:
 def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGenerator]:
     """What may be drawn, by topology and profile. All that the plan names are read at once: what is wrong with one is
     said before anything is built."""
-    from fenceline.generation.generator import ScheduleGenerator
+    from fenceline.chaos.generation.generator import ScheduleGenerator
     from fenceline.chaos.profile import load_profile
     from fenceline.model.load import load_topology, name_for_schedules
 
@@ -94,7 +94,7 @@ def _repertoires(plan: Plan, project: Project) -> Callable[[str, str], ScheduleG
 
 
 def _guide(plan: Plan, history: Path, project: Project) -> Guide:
-    from fenceline.generation.guide import Guide
+    from fenceline.chaos.generation.guide import Guide
     from fenceline.chaos.history import open_chaos_history
     from fenceline.model.load import name_for_schedules
 
@@ -136,9 +136,9 @@ def write_night(folder: Path, ledger: CampaignStore, history: Path, least: int, 
         HostError: If the history or the report cannot be written. The results are printed all the same.
     """
     from fenceline.chaos.history import open_chaos_history
-    from fenceline.results.summary import CampaignSummary, junit, summarize
-    from fenceline.results.allure import write_allure
-    from fenceline.results.page import campaign_page
+    from fenceline.chaos.results.summary import CampaignSummary, junit, summarize
+    from fenceline.chaos.results.allure import write_allure
+    from fenceline.chaos.results.page import campaign_page
 
     entries = list(ledger.episodes())
     night = CampaignSummary(folder.name, tuple(entries), (), (), least)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 def sweep(args: argparse.Namespace) -> int:
     """Plays the base, then each point of its course with the second fault, and says what broke."""
-    from fenceline.workers.pool import WorkerPool
+    from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.sweep import Sweep, cases_of
     from fenceline.chaos.worker import worker_command

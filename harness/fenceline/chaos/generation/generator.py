@@ -10,7 +10,7 @@ from importlib.metadata import version
 from typing import Any
 
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.generation.moments import DELAYS_S, Moment, failover_moments
+from fenceline.chaos.generation.moments import DELAYS_S, Moment, failover_moments
 from fenceline.chaos.profile import Profile, family
 from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule, ends_after, resolved, service_of, topology_key
 from fenceline.chaos.sentence import Speaker

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from statistics import fmean
 
 from fenceline.chaos.random_stream import RandomStream
-from fenceline.generation.generator import Hit, ScheduleGenerator
+from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
 from fenceline.chaos.schedule import Schedule
 from fenceline.chaos.states import State, course_key
 

@@ -16,7 +16,7 @@ from allure_commons.types import AttachmentType, LabelType
 from allure_commons.utils import uuid4
 
 from fenceline.chaos.campaign_store import Episode
-from fenceline.results.summary import Finding, CampaignSummary
+from fenceline.chaos.results.summary import Finding, CampaignSummary
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 from fenceline.report.allure_html import RESULTS
