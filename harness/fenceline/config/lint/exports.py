@@ -13,7 +13,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import floating_addresses, network_24
 from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.storage import mounts
+from fenceline.config.lint.storage import mounted_devices
 
 
 def _mounted(config: SourceConfig) -> set[str]:
@@ -29,7 +29,7 @@ def _mounted(config: SourceConfig) -> set[str]:
 
 def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """(place, folder, options) of each line of exports, and of each client of cluster.conf."""
-    is_server = any(True for _ in mounts(config)) or config.cluster_conf is not None
+    is_server = any(True for _ in mounted_devices(config)) or config.cluster_conf is not None
     for source, number, line in numbered_lines(config.service_files if is_server else ()):
         match = re.match(r"\s*\"?(/[^\s\"]*)\"?\s+(\S*\((?:[^()]*\b(?:rw|ro)\b[^()]*)\).*)", line)
         if match and not line.lstrip().startswith("#"):

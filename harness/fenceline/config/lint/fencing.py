@@ -13,8 +13,8 @@ from fenceline.config.source.placement import allowed_nodes, nothing_may_run, lo
 from fenceline.config.formats.cib.values import score_or_zero, parse_seconds
 from fenceline.config.convert.fencedevices import TOYS
 from fenceline.config.lint.devices import BMCS, fences
-from fenceline.config.lint.spelling import misspelt
-from fenceline.config.lint.unknown import strange_nodes
+from fenceline.config.lint.spelling import misspelled_options
+from fenceline.config.lint.unknown import unknown_nodes
 
 _LATE = 60.0  # s; 5 to 30 are usual
 #: Agents that wait for no power to go off.
@@ -70,7 +70,7 @@ def no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if any(host.lower() not in config.known_nodes and (device.value("pcmk_delay_base") or device.value("delay"))
            for device in cib.devices for host in fence_targets(device)):
         return  # it is for somebody whose name is wrong, which is told
-    if misspelt(config).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
+    if misspelled_options(config).keys() & {"pcmk_delay_base", "pcmk_delay_max", "priority-fencing-delay"}:
         return  # it was meant
     if not any(told.values()) and not any(parse_seconds(one.value("pcmk_delay_max", "0")) for one in cib.devices):
         yield diagnostic_at(*(one.location for one in cib.devices),
@@ -128,7 +128,7 @@ def on_its_own_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     for device in cib.devices:
         told = fence_targets(device)
         where = allowed_nodes(config, {device.id})
-        if any(strange_nodes(config, one) for one in cib.constraints("rsc_location")
+        if any(unknown_nodes(config, one) for one in cib.constraints("rsc_location")
                if device.id in cib.location_targets(one)):
             continue  # it was meant to be kept off: the name is wrong
         if not banned[device.id] and any(set(told) < others for others in banned.values()):

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import natural_number, short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
-from fenceline.config.lint.quorum import votes
+from fenceline.config.lint.quorum import total_votes
 
 
 @rule("corosync-incomplete", "corosync.conf(5): crypto_cipher, provider; corosync-qdevice(8)", SHOWN_BY_POWER_LOSS)
@@ -68,11 +68,11 @@ def device_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     told = corosync.last("quorum", "device", "votes") if corosync else None
     how = corosync.last("quorum", "device", "net", "algorithm") if corosync else None
     if told is None and how is not None and how.value == "ffsplit" and len(nodes_of(corosync)) > 2:
-        yield diagnostic_at(how.location, message=f"the quorum device has no votes: they are {votes(corosync) - 1} by default, and "
+        yield diagnostic_at(how.location, message=f"the quorum device has no votes: they are {total_votes(corosync) - 1} by default, and "
                                  "ffsplit wants 1: corosync-qdevice does not start")
     if told is None or not told.value.isdigit() or not nodes_of(corosync):
         return
-    wanted = votes(corosync) - 1 if how and how.value == "lms" else 1
+    wanted = total_votes(corosync) - 1 if how and how.value == "lms" else 1
     if int(told.value) != wanted and corosync.last("quorum", "device", "net", "host"):
         yield diagnostic_at(told.location, *([how.location] if how else []),
                  message=f"the quorum device has {told.value} votes, and {how.value if how else 'ffsplit'} wants "
@@ -95,8 +95,8 @@ def of_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     nodes = nodes_of(corosync) if corosync else []
     for node in nodes if len(nodes) > 2 and not config.has_quorum_device else ():
         told = node.last("quorum_votes", "quorum_votes:")
-        if told is not None and told.value.isdigit() and 2 * int(told.value) >= votes(corosync):
-            yield diagnostic_at(corosync.at(told), message=f"this node has {told.value} of {votes(corosync)} votes: when it is lost, "
+        if told is not None and told.value.isdigit() and 2 * int(told.value) >= total_votes(corosync):
+            yield diagnostic_at(corosync.at(told), message=f"this node has {told.value} of {total_votes(corosync)} votes: when it is lost, "
                                              "all others together have no quorum")
 
 

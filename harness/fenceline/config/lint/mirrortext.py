@@ -13,7 +13,7 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of
 from fenceline.config.convert.drbd import devices_of
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.storage import Mirror, mirrors, mounts
+from fenceline.config.lint.storage import DrbdResource, drbd_resources, mounted_devices
 
 #: What after-sb-* and rr-conflict may say that drops one side's writes without asking.
 _DROPS = re.compile(r"discard-(younger-primary|older-primary|least-changes|node-\S+|local|remote)|violently(-as0p)?")
@@ -60,7 +60,7 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources, or volumes, that have the same port, minor or disk on one host."""
     seen: dict[tuple[str, str, str], tuple[str, str]] = {}
     told: dict[str, tuple[str, str]] = {}
-    for one in mirrors(config):
+    for one in drbd_resources(config):
         if one.is_stacked:
             continue
         for word, host, volume, value, directive in _of_hosts(one.block):
@@ -72,7 +72,7 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     "refuses both")))
     for place, (first, text) in told.items():
         yield diagnostic_at(place, first, message=text)
-    for one in mirrors(config):
+    for one in drbd_resources(config):
         hosts = [] if one.is_stacked else [on for on in one.block.all("on") if on.body is not None]
         apart = any(map(_ends, one.block.all("connection")))
         for word in ("device", "disk", *(() if apart else ("address",))):
@@ -91,7 +91,7 @@ def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def drops(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """After a split brain one side's records are thrown away, and nobody is asked."""
     places: dict[str, str] = {}
-    for one in mirrors(config):
+    for one in drbd_resources(config):
         for file, told in one.all(("net",), "after-sb-0pri", "after-sb-1pri", "after-sb-2pri", "rr-conflict"):
             if _DROPS.fullmatch(told.value):
                 places.setdefault(file.at(told), f"{told.name} {told.value}")
@@ -105,7 +105,7 @@ def drops(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("drbd-primary-at-boot", "drbd.conf(5), become-primary-on: not with a cluster manager", SHOWN_BY_REJOIN)
 def at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Who is promoted is decided twice: by the cluster, and by DRBD's own start."""
-    places = dict.fromkeys((file.at(told), told.value) for one in mirrors(config)
+    places = dict.fromkeys((file.at(told), told.value) for one in drbd_resources(config)
                            for file, told in one.all(("startup",), "become-primary-on"))
     clustered = config.cib is None or any(one.type == "drbd" for one in config.cib.resources)
     for place, value in places if clustered else ():
@@ -121,7 +121,7 @@ def other_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
               for address in addresses_of(node).values()}
     links = {address: link for node in nodes for link, address in addresses_of(node).items()}
     every = [(one, [(on, address) for on in one.block.all("on") if (address := on.last("address"))])
-             for one in mirrors(config) if not one.is_stacked]
+             for one in drbd_resources(config) if not one.is_stacked]
     yield from _unlike([(one, told) for one, told in every if len({_host(address) for _, address in told}) == len(told)
                         and not any(_host(address) in owners for _, address in told)])
     for one, told in every:
@@ -139,7 +139,7 @@ def other_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                      message=f"{one.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect")
 
 
-def _unlike(every: list[tuple[Mirror, list[tuple[Directive, Directive]]]]) -> Iterator[Diagnostic]:
+def _unlike(every: list[tuple[DrbdResource, list[tuple[Directive, Directive]]]]) -> Iterator[Diagnostic]:
     """What one resource says of the nodes' addresses, and another one denies, where no nodelist has them."""
     seen: dict[str, tuple[str, str]] = {}
     ways: dict[tuple[str, str], tuple[str, str]] = {}
@@ -171,7 +171,7 @@ def _host(address: Directive) -> str:
 def old_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD 9 with the handler of 8.4: it bans nobody, and says that it failed."""
     places: dict[str, list[str]] = {}
-    for one in mirrors(config):
+    for one in drbd_resources(config):
         if one.value(("net", "disk"), "fencing") not in ("resource-only", "resource-and-stonith"):
             continue  # nobody calls it
         is_9 = any(True for on in one.block.all("on") for _ in on.all("node-id")) or any(
@@ -187,9 +187,9 @@ def old_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("drbd-stacked-wrong", "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address", SHOWN_BY_POWER_LOSS)
 def stacked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An upper resource that can't follow the lower one."""
-    known = [one.block.value for one in mirrors(config)]
+    known = [one.block.value for one in drbd_resources(config)]
     there = floating_addresses(config)
-    for one in mirrors(config):
+    for one in drbd_resources(config):
         for block in one.block.all("stacked-on-top-of"):
             address = block.last("address")
             ip = re.sub(r":\d+$", "", address.words[-1]) if address else ""
@@ -205,16 +205,16 @@ def stacked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("drbd-lower-disk", "DRBD user's guide: a file system is made and mounted on the DRBD device", SHOWN_BY_REPLICATION_LOSS)
 def lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The disk under the mirror is mounted, or offered to others: nothing is copied to the other node."""
-    disks = {told.words[-1]: one.block.value for one in mirrors(config) if not one.is_stacked
+    disks = {told.words[-1]: one.block.value for one in drbd_resources(config) if not one.is_stacked
              for outer in (one.block, *one.block.all("on", "volume")) for told in outer.all("disk")
              if told.body is None}
-    below = {block.value for one in mirrors(config) for block in one.block.all("stacked-on-top-of")}
-    lower = {device: one.block.value for one in mirrors(config) if one.block.value in below
+    below = {block.value for one in drbd_resources(config) for block in one.block.all("stacked-on-top-of")}
+    lower = {device: one.block.value for one in drbd_resources(config) if one.block.value in below
              for device in devices_of(one.block)}
     resources = config.cib.resources if config.cib else []
     units = [(one.value("path"), "", one.parameters["path"][1]) for one in resources
              if one.type == "iSCSILogicalUnit" and "path" in one.parameters]
-    for device, _, place in (*mounts(config), *units):
+    for device, _, place in (*mounted_devices(config), *units):
         if device in lower:
             yield diagnostic_at(place, message=f"{device} is used, on which another DRBD resource is stacked ({lower[device]}): "
                                  "nothing that is written there is copied to the third place")
@@ -226,7 +226,7 @@ def lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("drbd-not-connected", "drbd.conf(5), DRBD 9: node-id, connection-mesh, connection", SHOWN_BY_POWER_LOSS)
 def not_connected(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Of three replicas two that never hear each other, or that have one number."""
-    for one in (one for one in mirrors(config) if not one.is_stacked):  # joined by the hosts below them
+    for one in (one for one in drbd_resources(config) if not one.is_stacked):  # joined by the hosts below them
         hosts = {short_name(word): on for on in one.block.all("on") if on.body is not None for word in on.words[1:]}
         seen: dict[str, Directive] = {}
         for on in hosts.values():

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.storage import mirrors
+from fenceline.config.lint.storage import drbd_resources
 
 _LOST = "the active node loses its power while records are written"
 _FLUSHES = "a power cut loses what was acknowledged, unless a battery keeps the disk's cache"
@@ -34,7 +34,7 @@ _LIMITS = {("disk", "al-extents"): (7, 65534), ("net", "timeout"): (1, 600), ("n
 def words(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting that loses writes, or one with which DRBD does not start."""
     seen = set()
-    for mirror in mirrors(config):
+    for mirror in drbd_resources(config):
         for (section, word), wrong in _WRONG.items():
             for file, told in mirror.all((section,), word)[-1:]:
                 if told.value in wrong and file.at(told) not in seen:

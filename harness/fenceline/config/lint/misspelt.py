@@ -16,7 +16,7 @@ from fenceline.config.lint.keepalived.health_checks import DAEMONS
 from fenceline.config.lint.devices import BMCS
 from fenceline.config.lint.needs import mount_point
 from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.storage import mounted_folders
+from fenceline.config.lint.storage import mount_points
 
 _UNITS = {*DAEMONS, *KNOWN_PORTS, "libvirtd", "smbd", "nmbd", "ctdb", "rpcbind", "chronyd", "iscsid", "multipathd",
           # a letter away from others, and there all the same
@@ -95,7 +95,7 @@ def _is_meant_for(path: str, mount: str, mounts: Collection[str]) -> bool:
 @rule("folder-misspelt", "the daemon's own file; what moves is on the disk that moves", SHOWN_BY_POWER_LOSS)
 def folders(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A path that is on the disk which moves, but for one letter."""
-    there = {one for one in mounted_folders(config) if one.count("/") > 1}
+    there = {one for one in mount_points(config) if one.count("/") > 1}
     # what the agents of a CIB are told has a rule of its own
     files = [*config.service_files, *(one for one in config.files if one.kind == "cluster.conf")]
     for source, number, line in numbered_lines(files if there else ()):

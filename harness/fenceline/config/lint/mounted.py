@@ -11,7 +11,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of, started
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.paths import data_directories, is_under
-from fenceline.config.lint.storage import mounts
+from fenceline.config.lint.storage import mounted_devices
 
 #: Who writes to a disk beside it, as old clusters call him.
 _WRITES = re.compile(r"mysqld?|mariadb|postgres\S*|postfix|dovecot|oracledb|orainstance|mongod")
@@ -29,7 +29,7 @@ def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is mounted as another than it was made."""
     made = {_plain(match[3]): (match[1] or match[2], source.at(number))
             for source, number, line in numbered_lines(config.files) if (match := _MADE.match(line))}
-    for device, fstype, place in mounts(config):
+    for device, fstype, place in mounted_devices(config):
         kind, there = made.get(_plain(device), ("", ""))
         # ext4 reads its forerunners
         if kind and fstype not in ("", "auto", kind) and not (fstype == "ext4" and kind in ("ext2", "ext3")):

@@ -11,7 +11,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, di
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive, parse_blocks
-from fenceline.config.lint.storage import mounts
+from fenceline.config.lint.storage import mounted_devices
 from fenceline.core.errors import FencelineError
 
 _BY_STORAGE_LOSS = "the storage is cut off from the active node"
@@ -97,7 +97,7 @@ def alias_on_some_only(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     """The alias by which a disk is mounted is defined on only some nodes."""
     files = [file for file in _multipath_files(config) if file.node]
     aliases_by_file = [{alias.value: alias for disk in _disk_sections(file) for alias in disk.all("alias")} for file in files]
-    for device, _, location in mounts(config):
+    for device, _, location in mounted_devices(config):
         name = device.removeprefix("/dev/mapper/")
         is_defined = [name in aliases for aliases in aliases_by_file]
         if name != device and any(is_defined) and not all(is_defined):

@@ -1,4 +1,4 @@
-"""HAProxy's checks by HTTP of databases: who answers them, and what the answer says."""
+"""Rules for HAProxy's HTTP health checks of database servers."""
 
 from __future__ import annotations
 
@@ -9,45 +9,43 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, Diagnost
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.haproxy.proxies import NO_HTTP, Section, sections
 
-#: Patroni's pages that only the one which takes writes answers with 200; the root is the first of them.
-_WRITER = re.compile(r"^/(?:primary|master|leader|read-write)?(?:\?|$)")
-#: What takes the place of a page that the defaults ask for.
-_INSTEAD = ("tcp-check", "mysql-check", "pgsql-check", "redis-check", "ldap-check", "smtpchk", "ssl-hello-chk")
-_READER = re.compile(r"^/(?:replica|read-only|a?sync|quorum|standby)")
+#: Patroni endpoints that return 200 only on the primary. ``/`` is one of them.
+_PRIMARY_PATH = re.compile(r"^/(?:primary|master|leader|read-write)?(?:\?|$)")
+#: Options that replace an httpchk inherited from the defaults section.
+_OTHER_CHECK_OPTIONS = ("tcp-check", "mysql-check", "pgsql-check", "redis-check", "ldap-check", "smtpchk", "ssl-hello-chk")
+_REPLICA_PATH = re.compile(r"^/(?:replica|read-only|a?sync|quorum|standby)")
 
 
-def _pages(one: Section) -> list[tuple[str, str]]:
-    """(place, page) of what its servers are asked for."""
-    told = [*one.inherits("option", "httpchk"), *one.all("http-check", "send")]
-    return [(place, next((word for word in words if word.startswith("/")), "/")) for place, words in told]
+def _check_paths(section: Section) -> list[tuple[str, str]]:
+    """Return (location, path) of each HTTP check of a section."""
+    checks = [*section.inherits("option", "httpchk"), *section.all("http-check", "send")]
+    return [(location, next((argument for argument in arguments if argument.startswith("/")), "/")) for location, arguments in checks]
 
 
 @rule("proxy-check-of-no-http", "HAProxy, Configuration Manual: option httpchk; server, port", SHOWN_BY_REAL_SERVER_LOSS)
-def of_no_http(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A page that is asked of a database: all its servers are taken for dead."""
-    for one in (one for file in sections(config) for one in file):
-        usual = {word for _, words in one.inherits("default-server") for word in words}
-        if one.mode != "tcp" or not one.inherits("option", "httpchk") or "port" in usual or any(
-                "port" in words for _, words in one.all("http-check", "connect")) or any(
-                one.all("option", word) for word in _INSTEAD):
+def proxy_check_of_no_http(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy sends an HTTP check to a database port, so it marks all servers as down."""
+    for section in (section for file in sections(config) for section in file):
+        server_defaults = {token for _, arguments in section.inherits("default-server") for token in arguments}
+        if section.mode != "tcp" or not section.inherits("option", "httpchk") or "port" in server_defaults or any(
+                "port" in arguments for _, arguments in section.all("http-check", "connect")) or any(
+                section.all("option", token) for token in _OTHER_CHECK_OPTIONS):
             continue
-        asked = [(place, port) for place, words in one.all("server") if "check" in {*words, *usual}
-                 and "port" not in words and (port := "".join(words[2:3]).rpartition(":")[2]) in NO_HTTP]
-        if asked:
-            yield diagnostic_at(*(place for place, _ in asked),
-                     message=f"{one.name}: a page is asked for on port {asked[0][1]}, where {NO_HTTP[asked[0][1]]} is: it "
-                          "is always taken for dead; port says where its checker is")
+        database_ports = [(location, port) for location, arguments in section.all("server") if "check" in {*arguments, *server_defaults}
+                 and "port" not in arguments and (port := "".join(arguments[2:3]).rpartition(":")[2]) in NO_HTTP]
+        if database_ports:
+            yield diagnostic_at(*(location for location, _ in database_ports),
+                     message=f"{section.name}: the HTTP check goes to port {database_ports[0][1]}, which is {NO_HTTP[database_ports[0][1]]}: the server is always marked as down. Set port to the port of its health checker")
 
 
 @rule("proxy-writes-to-replicas", "Patroni, REST API: GET /primary", SHOWN_BY_REAL_SERVER_LOSS)
-def to_replicas(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Servers of Patroni's that are all asked whether they live, and nobody which of them takes writes."""
+def proxy_writes_to_replicas(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy checks only that Patroni members are alive, not which one is the primary."""
     for file in sections(config):
-        asked = [(one, place, page) for one in file if any("8008" in words for word in ("server", "default-server")
-                                                           for _, words in one.inherits(word))
-                 for place, page in _pages(one)]
-        wrong = [(one, place, page) for one, place, page in asked if not _READER.match(page)]
-        if wrong and not any(_WRITER.match(page) for _, _, page in asked):
-            one, place, page = wrong[0]
-            yield diagnostic_at(place, message=f"{one.name}: {page} is answered by replicas, too, and nobody is asked for /primary: "
-                                 "writes are sent to who refuses them")
+        checks = [(section, location, path) for section in file if any("8008" in arguments for keyword in ("server", "default-server")
+                                                           for _, arguments in section.inherits(keyword))
+                 for location, path in _check_paths(section)]
+        liveness_checks = [(section, location, path) for section, location, path in checks if not _REPLICA_PATH.match(path)]
+        if liveness_checks and not any(_PRIMARY_PATH.match(path) for _, _, path in checks):
+            section, location, path = liveness_checks[0]
+            yield diagnostic_at(location, message=f"{section.name}: replicas also answer {path}, and no check uses /primary: writes are sent to servers that refuse them")

@@ -1,4 +1,4 @@
-"""Votes, timing and links of Corosync and of cman."""
+"""Rules for Corosync's votes, timeouts and links, and for Pacemaker's no-quorum-policy."""
 
 from __future__ import annotations
 
@@ -10,278 +10,257 @@ from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.pcs.script import parse_pcs
-from fenceline.config.lint.spelling import VALUES, misspelt
+from fenceline.config.lint.spelling import VALID_VALUES, misspelled_options
 
 
-def _number(told: LocatedValue | None) -> int | None:
-    return int(told.value) if told is not None and told.value.strip().isdigit() else None
+def _integer(setting: LocatedValue | None) -> int | None:
+    return int(setting.value) if setting is not None and setting.value.strip().isdigit() else None
 
 
-def votes(corosync: BlockFile) -> int:
-    """How many votes its nodes have."""
-    found = 0
+def total_votes(corosync: BlockFile) -> int:
+    """Return the sum of the votes of all nodes in the nodelist."""
+    total = 0
     for node in nodes_of(corosync):
-        told = node.last("quorum_votes", "quorum_votes:")
-        found += int(told.value) if told is not None and told.value.isdigit() else 1
-    return found
+        node_votes = node.last("quorum_votes", "quorum_votes:")
+        total += int(node_votes.value) if node_votes is not None and node_votes.value.isdigit() else 1
+    return total
 
 
 @rule("wait-for-all", "votequorum(5), wait_for_all", SHOWN_BY_PARTITION)
 def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A node that boots alone has quorum, and shoots the other."""
+    """wait_for_all is off in a two-node cluster, so a node that boots alone has quorum and fences its peer."""
     corosync = config.corosync
-    told = corosync.last("quorum", "wait_for_all") if corosync else None
-    # cman has no such word: there it is so by nature
-    if told is not None and "wait_for_all" in corosync.source.text and told.value == "0" and _number(
+    setting = corosync.last("quorum", "wait_for_all") if corosync else None
+    # cman has no such option, so require it in the text.
+    if setting is not None and "wait_for_all" in corosync.source.text and setting.value == "0" and _integer(
             corosync.last("quorum", "two_node")) == 1:
-        yield diagnostic_at(told.location, message="wait_for_all is off with two_node: a node that boots and does not see the other has "
-                                  "quorum at once and shoots it; with dead heartbeat links the two shoot each other at "
-                                  "every boot")
+        yield diagnostic_at(setting.location, message="wait_for_all is off with two_node: a node that boots without seeing its peer has quorum at once and fences it. If the heartbeat links are down, the nodes fence each other at every boot")
 
 
 @rule("two-node", "votequorum(5), two_node", SHOWN_BY_POWER_LOSS)
 def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """two_node where it does not belong, or missing."""
+    """two_node is missing from a two-node cluster, or is set where it does not belong."""
     corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
-    policy_ = config.option("no-quorum-policy")
+    quorum_policy = config.option("no-quorum-policy")
     if corosync and not nodes and config.cib and len(config.members) == 2 and not any(corosync.root.all("quorum")) \
-            and any(corosync.root.all("service")) and (policy_ is None or policy_.value == "stop"):
-        yield diagnostic_at(policy_.location if policy_ else config.cib.source.at(1),
-                 message="two nodes of Corosync 1, whose votes Pacemaker counts itself, and no-quorum-policy is stop: "
-                      "when one is lost, the other has no quorum, and stops its services")
+            and any(corosync.root.all("service")) and (quorum_policy is None or quorum_policy.value == "stop"):
+        yield diagnostic_at(quorum_policy.location if quorum_policy else config.cib.source.at(1),
+                 message="no-quorum-policy is stop in a two-node cluster on Corosync 1, where Pacemaker counts the votes: when one node is lost, the other has no quorum and stops its services")
     if not nodes:
         return
-    told = corosync.last("quorum", "two_node")
-    if _number(told) == 1 and (len(nodes) != 2 or config.has_quorum_device):
-        why = "a quorum device" if config.has_quorum_device else f"{len(nodes)} nodes"
-        yield diagnostic_at(told.location, message=f"two_node with {why}: it is for two nodes that nobody decides between")
-    elif _number(told) == 1 and policy_ is not None and policy_.value.lower() == "ignore":
-        yield diagnostic_at(policy_.location, told.location, is_note=True,
-                 message="no-quorum-policy=ignore with two_node: one of two nodes has quorum as it is, but for one that "
-                      "boots and has not seen the other yet: that one shoots it now, and starts the services")
-    elif _number(told) != 1 and len(nodes) == 2 and not config.has_quorum_device and votes(
+    setting = corosync.last("quorum", "two_node")
+    if _integer(setting) == 1 and (len(nodes) != 2 or config.has_quorum_device):
+        conflict = "a quorum device" if config.has_quorum_device else f"{len(nodes)} nodes"
+        yield diagnostic_at(setting.location, message=f"two_node is set with {conflict}: it is only for two nodes without a tie-breaker")
+    elif _integer(setting) == 1 and quorum_policy is not None and quorum_policy.value.lower() == "ignore":
+        yield diagnostic_at(quorum_policy.location, setting.location, is_note=True,
+                 message="no-quorum-policy=ignore with two_node: a single node already has quorum, except at boot before it has seen its peer. With ignore, that node fences the peer and starts the services")
+    elif _integer(setting) != 1 and len(nodes) == 2 and not config.has_quorum_device and total_votes(
             corosync) == 2 and corosync.last("quorum", "provider"):
         block = next(corosync.root.all("quorum"))
-        ignored = policy_ if policy_ is not None and policy_.value.lower() == "ignore" else None
-        ties, who = (corosync.last("quorum", word) for word in ("auto_tie_breaker", "auto_tie_breaker_node"))
-        if _number(ties) == 1:
-            which = who.value.split()[0] if who is not None and who.value else "lowest"
-            if not ignored:
-                yield diagnostic_at(ties.location, message=f"auto_tie_breaker with two nodes: the one with the nodeid {which} always "
-                                          "has quorum, and the other one never alone: when that node is lost, nobody "
-                                          "takes over")
-        elif ignored:
-            yield diagnostic_at(corosync.at(block), ignored.location, is_note=True,
-                     message="no-quorum-policy=ignore in the place of two_node: a node that boots and does not see the "
-                          "other does not wait for it, and starts the services too")
+        ignore_policy = quorum_policy if quorum_policy is not None and quorum_policy.value.lower() == "ignore" else None
+        tie_breaker, tie_breaker_node = (corosync.last("quorum", key) for key in ("auto_tie_breaker", "auto_tie_breaker_node"))
+        if _integer(tie_breaker) == 1:
+            node_id = tie_breaker_node.value.split()[0] if tie_breaker_node is not None and tie_breaker_node.value else "lowest"
+            if not ignore_policy:
+                yield diagnostic_at(tie_breaker.location, message=f"auto_tie_breaker with two nodes: the node with the nodeid {node_id} always has quorum, and the other never has it alone. When the first node is lost, there is no failover")
+        elif ignore_policy:
+            yield diagnostic_at(corosync.at(block), ignore_policy.location, is_note=True,
+                     message="no-quorum-policy=ignore is used instead of two_node: a node that boots without seeing its peer does not wait for it, and also starts the services")
         else:
-            yield diagnostic_at(corosync.at(block), message="two nodes without two_node and without a quorum device: when one is "
-                                              "lost, the other has no quorum, and stops its services")
+            yield diagnostic_at(corosync.at(block), message="the cluster has two nodes, but neither two_node nor a quorum device: when one node is lost, the other has no quorum and stops its services")
 
 
 @rule("last-man-standing", "Red Hat, Configuring and managing high availability clusters: last_man_standing needs "
       "wait_for_all", SHOWN_BY_PARTITION)
-def last_man(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The votes become fewer with the nodes, and a part that starts alone begins with few."""
+def last_man_standing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """last_man_standing is on without wait_for_all, so two partitions can both have quorum."""
     corosync = config.corosync
-    told = {word: corosync.last("quorum", word) if corosync else None
-            for word in ("last_man_standing", "wait_for_all", "auto_tie_breaker", "two_node")}
-    if _number(told["last_man_standing"]) == 1 and not config.has_quorum_device and not any(
-            _number(told[word]) == 1 for word in ("wait_for_all", "auto_tie_breaker", "two_node")):
-        yield diagnostic_at(told["last_man_standing"].location,
-                 message="last_man_standing without wait_for_all: nodes that were left out, and start again without the "
-                      "others, may have quorum beside those that went on")
+    settings = {key: corosync.last("quorum", key) if corosync else None
+            for key in ("last_man_standing", "wait_for_all", "auto_tie_breaker", "two_node")}
+    if _integer(settings["last_man_standing"]) == 1 and not config.has_quorum_device and not any(
+            _integer(settings[key]) == 1 for key in ("wait_for_all", "auto_tie_breaker", "two_node")):
+        yield diagnostic_at(settings["last_man_standing"].location,
+                 message="last_man_standing is on without wait_for_all: nodes that left the cluster and restart on their own may gain quorum while the remaining nodes also have it")
 
 
 @rule("expected-votes", "votequorum(5), cman(5): expected_votes", "any node loses its power")
 def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """More votes are waited for than there are."""
+    """expected_votes differs from the sum of the votes."""
     corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
-    told = corosync.last("quorum", "expected_votes") if corosync else None
-    expected = _number(told)
+    setting = corosync.last("quorum", "expected_votes") if corosync else None
+    expected = _integer(setting)
     device = corosync.last("quorum", "device", "votes") if corosync else None
-    there = votes(corosync) + (_number(device) or 0) if nodes else 0
-    if device is not None and expected is not None and expected - (_number(device) or 0) < 2:
-        yield diagnostic_at(told.location, device.location,
-                 message=f"expected_votes is {expected}, the quorum device's {device.value} among them: fewer than two "
-                      "are left for the nodes, and Corosync does not start")
-    elif expected is not None and nodes and (device or not config.has_quorum_device) and expected != there:
-        yield diagnostic_at(told.location, message=_expected(expected, there))
+    actual = total_votes(corosync) + (_integer(device) or 0) if nodes else 0
+    if device is not None and expected is not None and expected - (_integer(device) or 0) < 2:
+        yield diagnostic_at(setting.location, device.location,
+                 message=f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two votes are left for the nodes, so Corosync does not start")
+    elif expected is not None and nodes and (device or not config.has_quorum_device) and expected != actual:
+        yield diagnostic_at(setting.location, message=_expected_votes_message(expected, actual))
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        members = [one for one in root.walk() if one.tag == "clusternode"]
-        there = sum(int(one.get("votes", "1")) if one.get("votes", "1").isdigit() else 1 for one in members)
-        disk = next((one for one in root.walk() if one.tag == "quorumd"), None)
-        if disk is not None:  # without votes it has one less than there are nodes
-            told = disk.get("votes")
-            there += int(told) if told.isdigit() else max(1, len(members) - 1)
-        for one in root.all("cman"):
-            text = one.get("expected_votes")
-            if text.isdigit() and int(text) != there and one.get("two_node") != "1":
-                more = [source.at(node.line) for node in members if node.get("votes", "1") != "1"]
-                yield diagnostic_at(source.at(one.line), *more, message=_expected(int(text), there))
+        members = [element for element in root.walk() if element.tag == "clusternode"]
+        actual = sum(int(member.get("votes", "1")) if member.get("votes", "1").isdigit() else 1 for member in members)
+        disk = next((element for element in root.walk() if element.tag == "quorumd"), None)
+        if disk is not None:  # by default the disk has one vote less than there are nodes
+            setting = disk.get("votes")
+            actual += int(setting) if setting.isdigit() else max(1, len(members) - 1)
+        for cman in root.all("cman"):
+            text = cman.get("expected_votes")
+            if text.isdigit() and int(text) != actual and cman.get("two_node") != "1":
+                weighted_nodes = [source.at(node.line) for node in members if node.get("votes", "1") != "1"]
+                yield diagnostic_at(source.at(cman.line), *weighted_nodes, message=_expected_votes_message(int(text), actual))
 
 
-def _expected(expected: int, votes: int) -> str:
+def _expected_votes_message(expected: int, votes: int) -> str:
     quorum = expected // 2 + 1
-    left = votes - quorum
-    what = f"quorum is {quorum}: " + (
-        "no partition ever has it" if left < 0 else "the loss of one node stops all services" if left == 0 else
-        f"{left} of {votes} may be lost" if expected > votes else "two partitions may both have it"
-        if 2 * quorum <= votes else "no harm, until a node is added")
-    return f"expected_votes is {expected}, and there are {votes} votes: {what}"
+    spare = votes - quorum
+    consequence = f"quorum is {quorum}: " + (
+        "no partition ever has it" if spare < 0 else "the loss of one node stops all services" if spare == 0 else
+        f"only {spare} of {votes} votes may be lost" if expected > votes else "two partitions may both have it"
+        if 2 * quorum <= votes else "this is harmless until a node is added")
+    return f"expected_votes is {expected}, but there are {votes} votes: {consequence}"
 
 
 @rule("cman-two-node", "cman(5), two_node", SHOWN_BY_POWER_LOSS)
 def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """two_node of cman where it does not belong, or missing."""
+    """cman's two_node is missing from a two-node cluster, or is set where it does not belong."""
     if config.cluster_conf is None:
         return
     source, root = config.cluster_conf
-    members = [one for one in root.walk() if one.tag == "clusternode"]
+    members = [element for element in root.walk() if element.tag == "clusternode"]
     cman = next(root.all("cman"), None)
-    has = cman is not None and cman.get("two_node") == "1"
-    if len(members) == 2 and not has and not any(one.tag == "quorumd" for one in root.walk()):
-        yield diagnostic_at(source.at((cman or root).line), message="two nodes without two_node=\"1\" and without a quorum disk: "
-                                                      "when one is lost, the other has no quorum")
-    elif has and (len(members) > 2 or any(one.tag == "quorumd" for one in root.walk())):
-        why = f"{len(members)} nodes" if len(members) > 2 else "a quorum disk"
-        yield diagnostic_at(source.at(cman.line), message=f"two_node with {why}: any one node alone has quorum")
-    elif has and cman.get("expected_votes", "1") != "1":
-        yield diagnostic_at(source.at(cman.line), message=f"two_node with expected_votes={cman.get('expected_votes')}: cman wants 1 "
-                                            "there, and does not start otherwise")
+    is_two_node = cman is not None and cman.get("two_node") == "1"
+    if len(members) == 2 and not is_two_node and not any(element.tag == "quorumd" for element in root.walk()):
+        yield diagnostic_at(source.at((cman or root).line), message='the cluster has two nodes, but neither two_node="1" nor a quorum disk: when one node is lost, the other has no quorum')
+    elif is_two_node and (len(members) > 2 or any(element.tag == "quorumd" for element in root.walk())):
+        conflict = f"{len(members)} nodes" if len(members) > 2 else "a quorum disk"
+        yield diagnostic_at(source.at(cman.line), message=f"two_node is set with {conflict}: any single node has quorum")
+    elif is_two_node and cman.get("expected_votes", "1") != "1":
+        yield diagnostic_at(source.at(cman.line), message=f"two_node is set with expected_votes={cman.get('expected_votes')}: cman requires 1 and does not start")
 
 
 @rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
-def never_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Heuristics that can't reach the score that a node needs."""
+def quorum_disk_never_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The heuristics of a quorum disk cannot reach min_score."""
     source, root = config.cluster_conf or (None, None)
-    for one in root.all("quorumd") if root else ():
-        scores = [part.get("score", "1") for part in one.all("heuristic")]
-        least = one.get("min_score")
-        if least.isdigit() and all(map(str.isdigit, scores)) and scores and int(least) > sum(map(int, scores)):
-            yield diagnostic_at(source.at(one.line), message=f"min_score is {least}, and all heuristics together have "
-                                               f"{sum(map(int, scores))}: no node ever has the quorum disk's votes")
+    for quorumd in root.all("quorumd") if root else ():
+        scores = [heuristic.get("score", "1") for heuristic in quorumd.all("heuristic")]
+        min_score = quorumd.get("min_score")
+        if min_score.isdigit() and all(map(str.isdigit, scores)) and scores and int(min_score) > sum(map(int, scores)):
+            yield diagnostic_at(source.at(quorumd.line), message=f"min_score is {min_score}, but the heuristics add up to {sum(map(int, scores))}: no node ever gets the quorum disk's votes")
 
 
 @rule("quorum-disk-slower", "qdisk(5), Quorum Disk Timings", SHOWN_BY_PARTITION)
-def quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """cman gives a node up before its quorum disk has decided."""
+def quorum_disk_slower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The token timeout is shorter than the time that the quorum disk needs to decide."""
     if config.cluster_conf is None:
         return
     source, root = config.cluster_conf
     totem = next(root.all("totem"), None)
     token = totem.get("token") if totem else ""
-    whole = (int(token) if token.isdigit() else 10_000) / 1000
-    for one in root.all("quorumd"):
-        told = [one.get(word, otherwise) for word, otherwise in (("interval", ""), ("tko", ""), ("master_wait", "2"),
+    token_s = (int(token) if token.isdigit() else 10_000) / 1000
+    for quorumd in root.all("quorumd"):
+        timings = [quorumd.get(attribute, default) for attribute, default in (("interval", ""), ("tko", ""), ("master_wait", "2"),
                                                                  ("upgrade_wait", "2"))]
-        if not all(text.isdigit() for text in told):
-            continue  # it sets itself by the token
-        interval, tko, *waits = map(int, told)
-        needs = interval * (tko + sum(waits))
-        if whole <= needs:
-            yield diagnostic_at(source.at(one.line), source.at(totem.line if totem else one.line),
-                     message=f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needs} s to "
-                          f"decide, and the token is {whole:g} s: cman loses its vote just when it is needed; twice as "
-                          "long is good")
+        if not all(text.isdigit() for text in timings):
+            continue  # qdiskd derives missing timings from the token
+        interval, tko, *waits = map(int, timings)
+        needed_s = interval * (tko + sum(waits))
+        if token_s <= needed_s:
+            yield diagnostic_at(source.at(quorumd.line), source.at(totem.line if totem else quorumd.line),
+                     message=f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needed_s} s to decide, but the token timeout is {token_s:g} s: cman loses the disk's vote when it is needed. Make the token timeout twice that time")
 
 
 @cib_rule("no-quorum-policy", "Pacemaker Explained, cluster options: no-quorum-policy",
           f"{SHOWN_BY_PARTITION}, or most nodes lose their power")
-def policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """``ignore`` where there is a majority; ``stop`` where locks can't be let go."""
-    told = config.option("no-quorum-policy")
-    value = told.value.lower() if told else "stop"
+def no_quorum_policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """no-quorum-policy is ignore although a majority exists, or is not freeze although the cluster uses DLM."""
+    setting = config.option("no-quorum-policy")
+    value = setting.value.lower() if setting else "stop"
     if value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):
-        yield diagnostic_at(told.location, message=f"no-quorum-policy=ignore with {len(config.members)} nodes: a node that is cut off "
-                                  "goes on as if it had quorum, shoots the others and starts their services")
-    locks = [one for one in config.cib.resources if one.type in ("controld", "o2cb")]
-    if told is None and "no-quorum-policy" in misspelt(config) or told and value not in VALUES["no-quorum-policy"]:
-        return  # that it is misspelt is said
-    if value in ("stop", "suicide", "fence") and locks:
-        place = told.location if told else locks[0].location
-        yield diagnostic_at(place, message=f"no-quorum-policy={value} with a cluster file system: a node without quorum can't "
-                             "unmount what its locks wait for, its stops time out, and it is shot as soon as there is "
-                             "quorum; freeze is what dlm needs")
+        yield diagnostic_at(setting.location, message=f"no-quorum-policy=ignore with {len(config.members)} nodes: an isolated node acts as if it had quorum, fences the others and starts their services")
+    lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
+    if setting is None and "no-quorum-policy" in misspelled_options(config) or setting and value not in VALID_VALUES["no-quorum-policy"]:
+        return  # word-unknown reports the typo
+    if value in ("stop", "suicide", "fence") and lock_managers:
+        location = setting.location if setting else lock_managers[0].location
+        yield diagnostic_at(location, message=f"no-quorum-policy={value} with a cluster file system: a node without quorum cannot unmount while DLM is blocked, so its stops time out and it is fenced when quorum returns. DLM needs freeze")
 
 
 @rule("one-link", "corosync.conf(5), nodelist: ring1_addr", SHOWN_BY_LINK_LOSS)
 def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """One cable or switch is a split."""
+    """Corosync has only one link, so a single cable or switch failure partitions the cluster."""
     corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
-    if len(nodes) > 1 and not any(one.name.startswith("ring1_addr") for node in nodes for one in node.body or ()):
-        yield diagnostic_at(*(corosync.at(one) for one in nodes), is_note=True,
-                 message="one link only: unless it is a bond, one cable or switch is a split")
+    if len(nodes) > 1 and not any(directive.name.startswith("ring1_addr") for node in nodes for directive in node.body or ()):
+        yield diagnostic_at(*(corosync.at(node) for node in nodes), is_note=True,
+                 message="Corosync has only one link: unless it is a bond, the failure of one cable or switch partitions the cluster")
 
 
 @rule("corosync-differs", "corosync.conf(5): the same on all nodes", SHOWN_BY_NOTHING)
-def differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Nodes with different configurations."""
+def corosync_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The nodes have different copies of corosync.conf."""
     for other in config.other_corosync:
-        if _said(other) == _said(config.corosync):
+        if _shared_settings(other) == _shared_settings(config.corosync):
             continue
-        first = config.corosync.source.text.splitlines()
+        first_lines = config.corosync.source.text.splitlines()
         lines = other.source.text.splitlines()
-        number = next((index for index, (one, two) in enumerate(zip(first, lines, strict=False), 1)
-                       if one != two and "bindnetaddr" not in one), min(len(first), len(lines)) + 1)
-        yield diagnostic_at(other.source.at(min(number, max(1, len(lines)))), config.corosync.source.at(min(number, len(first))),
+        number = next((index for index, (first_line, other_line) in enumerate(zip(first_lines, lines, strict=False), 1)
+                       if first_line != other_line and "bindnetaddr" not in first_line), min(len(first_lines), len(lines)) + 1)
+        yield diagnostic_at(other.source.at(min(number, max(1, len(lines)))), config.corosync.source.at(min(number, len(first_lines))),
                  message=f"{other.source.name} and {config.corosync.source.name} differ")
 
 
 @rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
 def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A script whose nodes are at other addresses than those of the corosync.conf beside it."""
-    scripts = [one for one in config.files if one.kind == "pcs" and config.corosync is not None
-               and one.source is not config.corosync.source]
-    for one in scripts:
-        _, setup = parse_pcs(Draft("x", "x"), one.source)
-        mine, its = (_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
-        for name in mine.keys() & its.keys():
-            here, there = (_told_addresses(told[name]) for told in (mine, its))
-            if here and there and here != there:
-                strange = next((inner for inner in mine[name].body if inner.value in here - there), mine[name])
-                yield diagnostic_at(config.corosync.at(strange), one.source.at(its[name].line),
-                         message=f"{name} is at {', '.join(sorted(here - there)) or 'fewer addresses'} here, and at "
-                              f"{', '.join(sorted(there - here)) or 'fewer'} where the cluster is set up")
+    """A pcs setup script and corosync.conf give a node different addresses."""
+    scripts = [file for file in config.files if file.kind == "pcs" and config.corosync is not None
+               and file.source is not config.corosync.source]
+    for script in scripts:
+        _, setup = parse_pcs(Draft("x", "x"), script.source)
+        configured, scripted = (_nodes_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
+        for name in configured.keys() & scripted.keys():
+            configured_addresses, scripted_addresses = (_ring_addresses(nodes[name]) for nodes in (configured, scripted))
+            if configured_addresses and scripted_addresses and configured_addresses != scripted_addresses:
+                culprit = next((directive for directive in configured[name].body if directive.value in configured_addresses - scripted_addresses), configured[name])
+                yield diagnostic_at(config.corosync.at(culprit), script.source.at(scripted[name].line),
+                         message=f"{name} has {', '.join(sorted(configured_addresses - scripted_addresses)) or 'fewer addresses'} here, but {', '.join(sorted(scripted_addresses - configured_addresses)) or 'fewer addresses'} in the setup script")
 
 
-def _by_name(root: Directive) -> dict[str, Directive]:
-    return {told.value: node for block in root.all("nodelist") for node in block.all("node")
-            if (told := node.last("name", "name:"))}
+def _nodes_by_name(root: Directive) -> dict[str, Directive]:
+    return {name.value: node for block in root.all("nodelist") for node in block.all("node")
+            if (name := node.last("name", "name:"))}
 
 
-def _told_addresses(node: Directive) -> set[str]:
-    return {one.value for one in node.body or () if one.name.startswith("ring")}
+def _ring_addresses(node: Directive) -> set[str]:
+    return {directive.value for directive in node.body or () if directive.name.startswith("ring")}
 
 
-def _said(file: BlockFile) -> list[object]:
-    """What it says, but for what is each node's own: its network's address, and its number."""
-    def inside(block: Directive) -> list[object]:
-        return [(one.name.rstrip(":"), one.value if one.body is None else inside(one)) for one in block.body or ()
-                if one.name.rstrip(":") != "bindnetaddr" and not (
-                    block.words[:1] == ("totem",) and one.name.rstrip(":") == "nodeid")]
-    return inside(file.root)
+def _shared_settings(file: BlockFile) -> list[object]:
+    """Return the settings that must be the same on all nodes: everything except bindnetaddr and totem's nodeid."""
+    def settings_in(block: Directive) -> list[object]:
+        return [(directive.name.rstrip(":"), directive.value if directive.body is None else settings_in(directive)) for directive in block.body or ()
+                if directive.name.rstrip(":") != "bindnetaddr" and not (
+                    block.words[:1] == ("totem",) and directive.name.rstrip(":") == "nodeid")]
+    return settings_in(file.root)
 
 
 @rule("consensus", "corosync.conf(5): token, consensus", SHOWN_BY_PARTITION)
 def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """consensus shorter than 1.2 x token."""
+    """The consensus timeout is shorter than 1.2 times the token timeout."""
     corosync = config.corosync
-    told = corosync.last("totem", "consensus") if corosync else None
-    token = _number(corosync.last("totem", "token")) if corosync else None
-    value = _number(told)
+    setting = corosync.last("totem", "consensus") if corosync else None
+    token = _integer(corosync.last("totem", "token")) if corosync else None
+    value = _integer(setting)
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        for one in root.all("totem"):
-            mine, its = one.get("consensus"), one.get("token", "10000")
-            if mine.isdigit() and its.isdigit() and int(mine) < 1.2 * int(its):
-                yield diagnostic_at(source.at(one.line), message=f"consensus {mine} ms is less than 1.2 x token ({its} ms): "
-                                                   "memberships may never settle")
+        for totem in root.all("totem"):
+            consensus_ms, token_ms = totem.get("consensus"), totem.get("token", "10000")
+            if consensus_ms.isdigit() and token_ms.isdigit() and int(consensus_ms) < 1.2 * int(token_ms):
+                yield diagnostic_at(source.at(totem.line), message=f"consensus {consensus_ms} ms is less than 1.2 x token ({token_ms} ms): the membership may never settle")
         return
     if value is not None and value < 1.2 * (token or 3000):
-        yield diagnostic_at(told.location, message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): memberships "
-                                  "may never settle")
+        yield diagnostic_at(setting.location, message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): the membership may never settle")

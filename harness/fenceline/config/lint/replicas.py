@@ -1,4 +1,4 @@
-"""Databases that copy themselves, under an agent that promotes one of them."""
+"""Rules for database replication: PostgreSQL, MySQL, MariaDB, Galera and other promotable databases."""
 
 from __future__ import annotations
 
@@ -12,255 +12,237 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
 from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.storage import mounted_folders
+from fenceline.config.lint.storage import mount_points
 
-#: Agents that learn by notifications who is promoted.
-_NOTIFIED = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "rabbitmq-cluster", "rabbitmq-server-ha", "db2")
+#: Agents that need clone notifications to learn which instance is promoted.
+_NEEDS_NOTIFY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "rabbitmq-cluster", "rabbitmq-server-ha", "db2")
 
-#: Agents of databases of which one instance is written to.
-_ONE_WRITER = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "db2", "SAPHana", "SAPHanaController")
+#: Agents of databases that have exactly one writable instance.
+_SINGLE_PRIMARY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "db2", "SAPHana", "SAPHanaController")
 
 
 @cib_rule("replicas-not-told", "the agent's metadata: notify=true, node_list", SHOWN_BY_POWER_LOSS)
-def not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Replicas that never hear who was promoted, or of a node that is none."""
+def replicas_not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A promotable database lacks notify=true, a replication mode, or a correct node_list."""
     cib = config.cib
-    for one in cib.resources:
-        if one.clone is None or not cib.is_promotable(one.clone.get("id")) or one.type not in _NOTIFIED:
+    for resource in cib.resources:
+        if resource.clone is None or not cib.is_promotable(resource.clone.get("id")) or resource.type not in _NEEDS_NOTIFY:
             continue
-        if not is_true(one.meta | cib.meta_of(one.clone), "notify", False):
-            yield diagnostic_at(cib.at(one.clone), message=f"{one.clone.get('id')} has no notify=true: {one.id} is not told who is "
-                                              "promoted, and its replicas follow nobody")
-        if one.type == "pgsql" and one.value("rep_mode", "none") == "none":
-            yield diagnostic_at(one.parameters.get("rep_mode", ("", one.location))[1],
-                     message=f"{one.id}: rep_mode is none, as it is by default: each node has a database of its own, and "
-                          "none is promoted")
-        told = [name for name in re.split(r"[\s,]+", one.value("node_list")) if name]
-        strange = [name for name in told if name not in config.members]
-        missing = [name for name in config.members if name not in told]
-        if strange or (told and missing):
-            yield diagnostic_at(one.parameters["node_list"][1],
-                     message=f"{one.id}: node_list is {' '.join(told)}, and the nodes are {' '.join(config.members)}: "
-                          "who is not in it never becomes a replica")
+        if not is_true(resource.meta | cib.meta_of(resource.clone), "notify", False):
+            yield diagnostic_at(cib.at(resource.clone), message=f"{resource.clone.get('id')} has no notify=true: {resource.id} does not learn which instance is promoted, so its replicas follow no primary")
+        if resource.type == "pgsql" and resource.value("rep_mode", "none") == "none":
+            yield diagnostic_at(resource.parameters.get("rep_mode", ("", resource.location))[1],
+                     message=f"{resource.id}: rep_mode is none, which is the default: each node has a separate database, and none is promoted")
+        listed = [name for name in re.split(r"[\s,]+", resource.value("node_list")) if name]
+        unknown = [name for name in listed if name not in config.members]
+        missing = [name for name in config.members if name not in listed]
+        if unknown or (listed and missing):
+            yield diagnostic_at(resource.parameters["node_list"][1],
+                     message=f"{resource.id}: node_list is {' '.join(listed)}, but the nodes are {' '.join(config.members)}: a node that is not listed never becomes a replica")
 
 
 @cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
-def several(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two databases that are written to, of a kind of which all others follow one."""
+def promoted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A database that supports only one primary is promoted on several nodes."""
     cib = config.cib
-    for one in cib.resources:
-        meta = cib.meta_of(one.clone) if one.clone is not None and one.type in _ONE_WRITER else {}
-        most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
-        if most.isdigit() and int(most) > 1:
-            yield diagnostic_at(place, message=f"{one.clone.get('id')} is promoted on {most} nodes: {one.id} has one that "
-                                 "is written to, and replicas of that: the second one has a history of its own")
+    for resource in cib.resources:
+        meta = cib.meta_of(resource.clone) if resource.clone is not None and resource.type in _SINGLE_PRIMARY else {}
+        promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
+        if promoted_max.isdigit() and int(promoted_max) > 1:
+            yield diagnostic_at(location, message=f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but {resource.id} supports only one primary: the second primary diverges from the first")
 
 
 @cib_rule("galera-not-whole", "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted", SHOWN_BY_POWER_LOSS)
-def galera(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A Galera cluster of which one node alone is a database."""
+def galera_not_whole(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Galera is not promoted on enough nodes, or wsrep_cluster_address does not list the cluster's nodes."""
     cib = config.cib
-    for one in (one for one in cib.resources if one.type == "galera" and one.clone is not None):
-        meta = cib.meta_of(one.clone)
-        most, place = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(one.clone))
-        if most.isdigit() and int(most) < min(3, len(config.members)):
-            yield diagnostic_at(place, message=f"{one.clone.get('id')} is promoted on {most} of {len(config.members)} nodes: in "
-                                 "Galera only promoted instances are members: the other nodes have no copy")
-        told = [(one.value("wsrep_cluster_address"), one.parameters.get("wsrep_cluster_address", ("", ""))[1])]
-        told += [(match[1], source.at(number)) for source, number, line in numbered_lines(config.service_files)
+    for resource in (resource for resource in cib.resources if resource.type == "galera" and resource.clone is not None):
+        meta = cib.meta_of(resource.clone)
+        promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(resource.clone))
+        if promoted_max.isdigit() and int(promoted_max) < min(3, len(config.members)):
+            yield diagnostic_at(location, message=f"{resource.clone.get('id')} is promoted on {promoted_max} of {len(config.members)} nodes: only promoted instances are Galera members, so the other nodes have no copy")
+        cluster_addresses = [(resource.value("wsrep_cluster_address"), resource.parameters.get("wsrep_cluster_address", ("", ""))[1])]
+        cluster_addresses += [(match[1], source.at(number)) for source, number, line in numbered_lines(config.service_files)
                  if (match := re.match(r"""\s*wsrep_cluster_address\s*=\s*["']?([^"'\s]+)""", line))]
-        for text, place in told:
-            named = [name.partition(":")[0] for name in re.split(r"[,\s]+", re.sub(r"^gcomm://", "", text)) if name]
-            strange = [name for name in named if name not in config.members]
-            missing = [name for name in config.members if name not in named]
-            if strange and len(strange) < len(named):
-                yield diagnostic_at(place, message=f"{one.id}: {', '.join(strange)} is no node of the cluster "
-                                     f"({', '.join(config.members)}): who looks for a copy there never starts")
-            elif missing and named and not strange:
-                yield diagnostic_at(place, message=f"{one.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent does "
-                                     "not know where to begin after all were down")
+        for text, location in cluster_addresses:
+            listed = [name.partition(":")[0] for name in re.split(r"[,\s]+", re.sub(r"^gcomm://", "", text)) if name]
+            unknown = [name for name in listed if name not in config.members]
+            missing = [name for name in config.members if name not in listed]
+            if unknown and len(unknown) < len(listed):
+                yield diagnostic_at(location, message=f"{resource.id}: {', '.join(unknown)} is not a cluster node ({', '.join(config.members)}): an instance that waits for it never starts")
+            elif missing and listed and not unknown:
+                yield diagnostic_at(location, message=f"{resource.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent cannot choose the bootstrap node after all nodes were down")
 
 
 @cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
-def of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two databases of which the one that is left has no majority."""
-    helped = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", one.source.text) for one in config.files)
-    for one in config.cib.resources if len(config.members) == 2 and not helped else ():
-        if one.type == "galera" and one.clone is not None and not is_true(one.parameters, "two_node_mode", False):
-            yield diagnostic_at(one.location, message=f"{one.id}: of two nodes the one that is left has no majority, and Galera takes "
-                                     "no writes there: it needs two_node_mode, or an arbitrator (garbd)")
+def galera_of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A two-node Galera cluster has no arbitrator, so the surviving node has no majority."""
+    has_tie_breaker = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", file.source.text) for file in config.files)
+    for resource in config.cib.resources if len(config.members) == 2 and not has_tie_breaker else ():
+        if resource.type == "galera" and resource.clone is not None and not is_true(resource.parameters, "two_node_mode", False):
+            yield diagnostic_at(resource.location, message=f"{resource.id}: the survivor of two nodes has no majority, so Galera refuses writes. Set two_node_mode or add an arbitrator (garbd)")
 
 
-def replicated(config: SourceConfig) -> list[Primitive]:
-    """The instances of PostgreSQL that an agent promotes."""
-    return [one for one in config.cib.resources if one.type in ("pgsql", "pgsqlms") and one.clone is not None
-            and config.cib.is_promotable(one.clone.get("id"))]
+def promotable_postgresql(config: SourceConfig) -> list[Primitive]:
+    """Return the PostgreSQL resources that are in promotable clones."""
+    return [resource for resource in config.cib.resources if resource.type in ("pgsql", "pgsqlms") and resource.clone is not None
+            and config.cib.is_promotable(resource.clone.get("id"))]
 
 
-def _upstream(line: str) -> dict[str, str]:
-    """The words of a primary_conninfo."""
+def _primary_conninfo(line: str) -> dict[str, str]:
+    """Return the parameters of a primary_conninfo line, or {} for any other line."""
     match = re.match(r"\s*primary_conninfo\s*=\s*'(.*)'", line)
     return dict(re.findall(r"(\w+)\s*=\s*'*([^\s']+)", match[1])) if match else {}
 
 
 @cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", SHOWN_BY_POWER_LOSS)
-def follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A replica that asks one node, not the address that is where the promoted one is, or that can't follow at all."""
-    databases, there = replicated(config), address_resources(config.cib)
+def replica_follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A PostgreSQL replica follows a fixed address or the wrong port, or replication is disabled."""
+    databases, vips = promotable_postgresql(config), address_resources(config.cib)
     own = node_addresses(config)
-    off = {"wal_level": ("minimal",), "hot_standby": ("off", "false", "no", "0"), "max_wal_senders": ("0",)}
+    disabling_values = {"wal_level": ("minimal",), "hot_standby": ("off", "false", "no", "0"), "max_wal_senders": ("0",)}
     for file in config.service_files if databases else ():
         text = file.source.text
         port = re.search(r"^\s*port\s*=\s*(\d+)", text, re.MULTILINE)
         for number, line in enumerate(text.splitlines(), 1):
-            told, place = _upstream(line), file.source.at(number)
-            host = told.get("host", "")
-            if host and there and host not in there and (host in own or network_24(host) in map(network_24, there)):
-                whose = "one node's own address" if host in own else "an address that nothing brings"
-                yield diagnostic_at(place, message=f"the replica follows {host}, {whose}: when another one is promoted, it follows "
-                                     f"nobody; {' or '.join(there)} moves along")
-            if port and told.get("port", port[1]) != port[1]:
-                yield diagnostic_at(place, message=f"the replica asks port {told['port']}, and the database listens on {port[1]}: it "
-                                     "follows nobody")
+            conninfo, location = _primary_conninfo(line), file.source.at(number)
+            host = conninfo.get("host", "")
+            if host and vips and host not in vips and (host in own or network_24(host) in map(network_24, vips)):
+                description = "the fixed address of one node" if host in own else "an address that no resource provides"
+                yield diagnostic_at(location, message=f"the replica follows {host}, {description}: it loses its primary when another node is promoted. Use the VIP {' or '.join(vips)}")
+            if port and conninfo.get("port", port[1]) != port[1]:
+                yield diagnostic_at(location, message=f"the replica connects to port {conninfo['port']}, but the database listens on {port[1]}: it cannot replicate")
             match = re.match(r"\s*(\w+)\s*=?\s*'?(\w+)'?\s*(?:#.*)?$", line)
-            if match and match[2].lower() in off.get(match[1].lower(), ()):
-                yield diagnostic_at(place, message=f"{match[1]} is {match[2]}: no replica can follow, or be looked at; "
-                                     f"{databases[0].id} never has a second instance")
+            if match and match[2].lower() in disabling_values.get(match[1].lower(), ()):
+                yield diagnostic_at(location, message=f"{match[1]} is {match[2]}: a replica cannot follow the primary or cannot be monitored, so {databases[0].id} never has a second instance")
 
 
 @cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
-def called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A replica that is called as another node: the agent gives the wrong one its score."""
-    if not any(one.type == "pgsqlms" for one in replicated(config)):
+def replica_called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A replica's application_name is not its node name, so PAF cannot give it a promotion score."""
+    if not any(resource.type == "pgsqlms" for resource in promotable_postgresql(config)):
         return
     seen: dict[str, str] = {}
     for source, number, line in numbered_lines(config.service_files):
-        told = _upstream(line)
-        name, place = told.get("application_name", ""), source.at(number)
-        if told and not name:
-            yield diagnostic_at(place, message="primary_conninfo has no application_name: PAF wants the node's name there, and does "
-                                 "not start the database without")
+        conninfo = _primary_conninfo(line)
+        name, location = conninfo.get("application_name", ""), source.at(number)
+        if conninfo and not name:
+            yield diagnostic_at(location, message="primary_conninfo has no application_name: PAF requires the node name there and does not start the database without it")
         if name and (name not in config.members or name in seen):
-            yield diagnostic_at(place, *([seen[name]] if name in seen else []),
-                     message=f"the replica calls itself {name}, " + (
-                         "as another one does" if name in seen else f"and the nodes {' '.join(config.members)}")
-                          + ": PAF looks for each node's name, and never promotes who has none")
+            yield diagnostic_at(location, *([seen[name]] if name in seen else []),
+                     message=f"application_name is {name}, " + (
+                         "which another replica also uses" if name in seen else f"but the nodes are {' '.join(config.members)}")
+                          + ": PAF finds replicas by node name and never promotes a node that it does not find")
         elif name:
-            seen[name] = place
+            seen[name] = location
 
 
 @cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", SHOWN_BY_POWER_LOSS)
-def allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A replica that may have less of something than the one that it follows."""
+def replica_allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A PostgreSQL limit such as max_connections differs between nodes, so one node cannot start as a replica."""
     seen: dict[str, dict[int, str]] = {}
-    for source, number, line in numbered_lines(one for one in config.service_files if one.node and replicated(config)):
+    for source, number, line in numbered_lines(file for file in config.service_files if file.node and promotable_postgresql(config)):
         match = re.match(r"\s*(max_(?:connections|worker_processes|wal_senders|prepared_transactions|"
                          r"locks_per_transaction))\s*=?\s*(\d+)", line)
         if match:
             seen.setdefault(match[1], {}).setdefault(int(match[2]), source.at(number))
-    for word, told in seen.items():
-        if len(told) > 1:
-            yield diagnostic_at(told[min(told)], told[max(told)],
-                     message=f"{word} is {min(told)} here and {max(told)} there: who has less does not start as a replica")
+    for key, locations in seen.items():
+        if len(locations) > 1:
+            yield diagnostic_at(locations[min(locations)], locations[max(locations)],
+                     message=f"{key} is {min(locations)} here but {max(locations)} on another node: the node with the lower value does not start as a replica")
 
 
 @rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", SHOWN_BY_REAL_SERVER_LOSS)
-def not_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Nodes that are told to be of different clusters."""
-    told = {match[1]: source.at(number) for source, number, line in numbered_lines(config.service_files)
+def galera_not_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The nodes have different values of wsrep_cluster_name."""
+    cluster_names = {match[1]: source.at(number) for source, number, line in numbered_lines(config.service_files)
             if (match := re.match(r"""\s*wsrep[-_]cluster[-_]name\s*=\s*["']?([^"'\s#]+)""", line))}
-    if len(told) > 1:
-        yield diagnostic_at(*told.values(), message=f"wsrep_cluster_name is {' and '.join(told)}: the nodes do not join each other")
+    if len(cluster_names) > 1:
+        yield diagnostic_at(*cluster_names.values(), message=f"wsrep_cluster_name is {' and '.join(cluster_names)}: the nodes do not join each other")
 
 
 @rule("galera-starts-alone", "MariaDB, Galera Cluster: wsrep_cluster_address", "all nodes lose their power, and one "
       "starts alone")
-def alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A database that begins a cluster of its own whenever it starts, or does not look for one of the others."""
-    agent = config.cib is not None and any(one.type == "galera" for one in config.cib.resources)
-    servers = {match[1] for one in config.service_files for match in re.finditer(
-        r"^\s+server\s+\S+\s+([\w.-]+):3306\b", one.source.text, re.MULTILINE)}
-    told = [(source.at(number), match[1].strip("'\" ")) for source, number, line in numbered_lines(config.service_files)
+def galera_starts_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """wsrep_cluster_address is empty or lists the wrong server, so a starting node may not join the others."""
+    uses_agent = config.cib is not None and any(resource.type == "galera" for resource in config.cib.resources)
+    proxied_servers = {match[1] for file in config.service_files for match in re.finditer(
+        r"^\s+server\s+\S+\s+([\w.-]+):3306\b", file.source.text, re.MULTILINE)}
+    cluster_addresses = [(source.at(number), match[1].strip("'\" ")) for source, number, line in numbered_lines(config.service_files)
             if (match := re.match(r"\s*wsrep[_-]cluster[_-]address\s*=\s*([^#]*)", line))]
-    for place, text in told if not agent else ():
+    for location, text in cluster_addresses if not uses_agent else ():
         names = {name.partition(":")[0] for name in text.removeprefix("gcomm://").partition("?")[0].split(",") if name}
         if not names:
-            yield diagnostic_at(place, message=f"wsrep_cluster_address is {text}: a node that starts joins nobody, and begins a "
-                                 "database of its own beside the others")
-        elif len(names ^ servers) == 2 and len(names) == len(servers) > 2:
-            yield diagnostic_at(place, message=f"{' '.join(names - servers)} is no server of the proxy's, and "
-                                 f"{' '.join(servers - names)} is not asked for: a node that starts may find nobody")
+            yield diagnostic_at(location, message=f"wsrep_cluster_address is {message}: a starting node does not join the others, but bootstraps a separate cluster")
+        elif len(names ^ proxied_servers) == 2 and len(names) == len(proxied_servers) > 2:
+            yield diagnostic_at(location, message=f"{' '.join(names - proxied_servers)} is not a server of the proxy, and {' '.join(proxied_servers - names)} is not listed: a starting node may find no member to join")
 
 
-def _is_one(config: SourceConfig) -> bool:
-    """Whether the nodes' files are of one database, on a disk that moves."""
-    folders = [match[1] for _, _, line in numbered_lines(config.service_files)
+def _has_shared_datadir(config: SourceConfig) -> bool:
+    """Return whether the MySQL data directory is on a shared disk, so that all nodes run the same database."""
+    directories = [match[1] for _, _, line in numbered_lines(config.service_files)
                if (match := re.match(r"""\s*datadir\s*=\s*["']?(/[^\s"'#]+)""", line))]
-    return any(is_under(folder, mount) for folder in ("/var/lib/mysql", *folders)
-               for mount in mounted_folders(config))
+    return any(is_under(directory, mount) for directory in ("/var/lib/mysql", *directories)
+               for mount in mount_points(config))
 
 
 @rule("replicas-alike", "MySQL, Replication: server_id, auto_increment_offset", SHOWN_BY_POWER_LOSS)
-def alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two databases that copy each other, and have one number."""
+def replicas_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Two replicating MySQL servers have the same server_id or auto_increment_offset, or one lacks log_bin."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
-    if _is_one(config):
+    if _has_shared_datadir(config):
         return
-    for one in (one for one in config.service_files if one.node):
-        for number, line in enumerate(one.source.text.splitlines(), 1):
+    for file in (file for file in config.service_files if file.node):
+        for number, line in enumerate(file.source.text.splitlines(), 1):
             match = re.match(r"\s*(server[-_]id|auto[-_]increment[-_]offset)\s*=\s*(\d+)", line)
             if match is None:
                 continue
-            word, value = match[1].replace("-", "_"), match[2]
-            name, there = seen.setdefault((word, value), (one.node, one.source.at(number)))
-            if name != one.node:
-                what = "neither takes the other's records" if word == "server_id" else \
-                    "both give new records the same numbers"
-                yield diagnostic_at(one.source.at(number), there, message=f"{word} is {value} on {one.node} and on {name}: {what}")
-    texts = {one.node: one for one in config.service_files if one.node and re.search(r"^\s*server[-_]id\s*=", one.source.text,
+            key, value = match[1].replace("-", "_"), match[2]
+            name, first_location = seen.setdefault((key, value), (file.node, file.source.at(number)))
+            if name != file.node:
+                consequence = "neither applies the other's changes" if key == "server_id" else \
+                    "both generate the same auto-increment values"
+                yield diagnostic_at(file.source.at(number), first_location, message=f"{key} is {value} on {file.node} and on {name}: {consequence}")
+    server_files = {file.node: file for file in config.service_files if file.node and re.search(r"^\s*server[-_]id\s*=", file.source.text,
                                                                              re.MULTILINE)}
-    logs = {name: re.search(r"^\s*log[-_]bin\b", one.source.text, re.MULTILINE) is not None
-            for name, one in texts.items()}
-    promoted = config.cib is not None and any(one.type in ("mysql", "mariadb") and one.clone is not None
-                                                for one in config.cib.resources)
-    for name, has in logs.items():
-        if not has and any(logs.values()) and (promoted or any(
-                "auto_increment_offset" in one.source.text.replace("-", "_") for one in texts.values())):
-            number = next(number for number, line in enumerate(texts[name].source.text.splitlines(), 1)
+    has_log_by_node = {name: re.search(r"^\s*log[-_]bin\b", file.source.text, re.MULTILINE) is not None
+            for name, file in server_files.items()}
+    is_cloned = config.cib is not None and any(resource.type in ("mysql", "mariadb") and resource.clone is not None
+                                                for resource in config.cib.resources)
+    for name, has_log in has_log_by_node.items():
+        if not has_log and any(has_log_by_node.values()) and (is_cloned or any(
+                "auto_increment_offset" in file.source.text.replace("-", "_") for file in server_files.values())):
+            number = next(number for number, line in enumerate(server_files[name].source.text.splitlines(), 1)
                           if re.match(r"\s*server[-_]id", line))
-            yield diagnostic_at(texts[name].source.at(number), message=f"{name} has no log_bin: the others never get what is written "
-                                                         "there")
+            yield diagnostic_at(server_files[name].source.at(number), message=f"{name} has no log_bin: its writes never reach the other servers")
 
 
-def _told_mysql(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]]]:
-    """{node: {word of my.cnf: (its value, its place)}} of the nodes whose server has a number for its replica."""
-    found: dict[str, dict[str, tuple[str, str]]] = {}
-    for one in (one for one in config.service_files if one.node):
-        for source, number, line in numbered_lines([one]):
+def _mysql_settings(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]]]:
+    """Return {node: {my.cnf option: (value, location)}} for the nodes that set server_id."""
+    settings_by_node: dict[str, dict[str, tuple[str, str]]] = {}
+    for file in (file for file in config.service_files if file.node):
+        for source, number, line in numbered_lines([file]):
             if match := re.match(r"""\s*([a-z][\w-]*)\s*(?:=\s*["']?([^\s"'#]*).*)?$""", line, re.IGNORECASE):
-                found.setdefault(one.node, {})[match[1].lower().replace("-", "_")] = match[2] or "", source.at(number)
-    return {node: told for node, told in found.items() if "server_id" in told}
+                settings_by_node.setdefault(file.node, {})[match[1].lower().replace("-", "_")] = match[2] or "", source.at(number)
+    return {node: settings for node, settings in settings_by_node.items() if "server_id" in settings}
 
 
 @rule("replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS)
-def number_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Databases that are all written to, and number their records as if they were alone."""
-    servers = _told_mysql(config)
-    words = {word for told in servers.values() for word in told}
-    # who is read-only, or all but one of them, takes no records of its own; Galera and an agent see to it themselves
-    alone = any(re.match("(super_)?read_only|wsrep_|group_replication", word) for word in words)
-    numbers = {told["server_id"][0] for told in servers.values()}
-    if len(numbers) < 2 or alone or config.cib is not None or _is_one(config) or len(
-            {"log_bin" in told for told in servers.values()}) > 1:
+def replicas_number_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Several MySQL servers accept writes and generate the same auto-increment values."""
+    servers = _mysql_settings(config)
+    keys = {key for settings in servers.values() for key in settings}
+    # A read-only server generates no values. Galera, group replication and agents avoid collisions themselves.
+    is_coordinated = any(re.match("(super_)?read_only|wsrep_|group_replication", key) for key in keys)
+    server_ids = {settings["server_id"][0] for settings in servers.values()}
+    if len(server_ids) < 2 or is_coordinated or config.cib is not None or _has_shared_datadir(config) or len(
+            {"log_bin" in settings for settings in servers.values()}) > 1:
         return
-    steps = {node: told.get("auto_increment_increment", ("1", told["server_id"][1])) for node, told in servers.items()}
-    begins = {node: told.get("auto_increment_offset", ("1", told["server_id"][1])) for node, told in servers.items()}
-    short = {node: place for node, (value, place) in steps.items() if value.isdigit() and int(value) < len(servers)}
-    if short:
-        yield diagnostic_at(*short.values(), message=f"{' and '.join(short)}: auto_increment_increment is less than {len(servers)}, "
-                                       f"and {len(servers)} databases take writes: after a failover both have given "
-                                       "new records the same numbers, and replication stops")
-    elif len({value for value, _ in begins.values()}) == 1 and any("auto_increment_offset" not in told
-                                                                   for told in servers.values()):
-        yield diagnostic_at(*(place for _, place in begins.values()), message="auto_increment_offset is 1 on all where it is not "
-                                                                "told: both give new records the same numbers")
+    increments = {node: settings.get("auto_increment_increment", ("1", settings["server_id"][1])) for node, settings in servers.items()}
+    offsets = {node: settings.get("auto_increment_offset", ("1", settings["server_id"][1])) for node, settings in servers.items()}
+    too_small = {node: location for node, (value, location) in increments.items() if value.isdigit() and int(value) < len(servers)}
+    if too_small:
+        yield diagnostic_at(*too_small.values(), message=f"{' and '.join(too_small)}: auto_increment_increment is less than {len(servers)}, but {len(servers)} servers accept writes: after a failover they generate the same values, and replication stops")
+    elif len({value for value, _ in offsets.values()}) == 1 and any("auto_increment_offset" not in settings
+                                                                   for settings in servers.values()):
+        yield diagnostic_at(*(location for _, location in offsets.values()), message="auto_increment_offset defaults to 1 and is the same on all servers: they generate the same auto-increment values")

@@ -1,4 +1,4 @@
-"""Samba on several nodes at once: its own file, and those of CTDB, which keeps what its instances share."""
+"""Rules for clustered Samba: smb.conf, and the configuration, nodes and public addresses of CTDB."""
 
 from __future__ import annotations
 
@@ -15,174 +15,167 @@ from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.paths import is_under
 
-_MAN = "ctdb(7), ctdb.conf(5)"
-#: What is no data: Samba's own, and what each node has for itself.
-_ITS_OWN = re.compile(r"/(?:var/(?:lib|spool|tmp|cache)|usr|tmp|etc)(?:/|$)|.*%")
+_MANUAL = "ctdb(7), ctdb.conf(5)"
+#: Paths that hold no shared data: system directories, and paths with Samba variables.
+_LOCAL_PATH = re.compile(r"/(?:var/(?:lib|spool|tmp|cache)|usr|tmp|etc)(?:/|$)|.*%")
 _ADDRESS = re.compile(r"\d{1,3}(?:\.\d{1,3}){3}")
-_PUBLIC = re.compile(r"(\d{1,3}(?:\.\d{1,3}){3})/(\d{1,2})(?:\s+(\S+))?")
+_PUBLIC_ADDRESS = re.compile(r"(\d{1,3}(?:\.\d{1,3}){3})/(\d{1,2})(?:\s+(\S+))?")
 
 
-def _lines(file: InputFile) -> list[tuple[str, str]]:
-    """(line, its place) of all that says something; CTDB leaves a node out by a ``#``."""
+def _content_lines(file: InputFile) -> list[tuple[str, str]]:
+    """Return (text, location) of each line that is not blank or a comment. CTDB disables a node with ``#``."""
     return [(text, file.source.at(number)) for number, line in enumerate(file.source.text.splitlines(), 1)
             if (text := line.partition("#")[0].strip())]
 
 
-def _lists(config: SourceConfig, pattern: re.Pattern[str]) -> Iterator[list[tuple[str, str]]]:
-    """The files whose lines are all like ``pattern``."""
-    for one in config.service_files:
-        lines = _lines(one)
+def _list_files(config: SourceConfig, pattern: re.Pattern[str]) -> Iterator[list[tuple[str, str]]]:
+    """Yield the lines of each file in which all lines match ``pattern``."""
+    for file in config.service_files:
+        lines = _content_lines(file)
         if len(lines) > 1 and all(pattern.fullmatch(text) for text, _ in lines):
             yield lines
 
 
-def _of_samba(config: SourceConfig) -> Iterator[IniFile]:
-    return (read_ini(one) for one in config.service_files if re.search(r"^\s*\[global\]", one.source.text, re.MULTILINE))
+def _smb_confs(config: SourceConfig) -> Iterator[IniFile]:
+    return (read_ini(file) for file in config.service_files if re.search(r"^\s*\[global\]", file.source.text, re.MULTILINE))
 
 
-def _of_ctdb(config: SourceConfig) -> Iterator[IniFile]:
-    """Its ctdb.conf, or the older file of shell variables."""
-    return (read_ini(one) for one in config.service_files if re.search(r"^\s*(\[cluster\]|CTDB_NODES=|CTDB_RECOVERY_LOCK=|"
-                                                               r"CTDB_PUBLIC_ADDRESSES=)", one.source.text, re.M))
+def _ctdb_confs(config: SourceConfig) -> Iterator[IniFile]:
+    """Return the ctdb.conf files, and the older CTDB files of shell variables."""
+    return (read_ini(file) for file in config.service_files if re.search(r"^\s*(\[cluster\]|CTDB_NODES=|CTDB_RECOVERY_LOCK=|"
+                                                               r"CTDB_PUBLIC_ADDRESSES=)", file.source.text, re.M))
 
 
-def _is_in(address: str, network: str) -> bool:
+def _is_in_network(address: str, network: str) -> bool:
     try:
         return ipaddress.ip_address(address) in ipaddress.ip_network(network, strict=False)
     except ValueError:
         return False
 
 
-def _is_ctdb(type_: str) -> bool:
-    return type_.lower().removesuffix(".service") in ("ctdb", "ctdbd")
+def _is_ctdb(agent: str) -> bool:
+    return agent.lower().removesuffix(".service") in ("ctdb", "ctdbd")
 
 
 @rule("samba-not-clustered", "smb.conf(5), clustering; Samba wiki, CTDB and Clustered Samba", SHOWN_BY_POWER_LOSS)
-def not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Samba on all nodes that do not know of each other's locks, or one that waits for a CTDB that is not there."""
+def samba_not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """smb.conf has clustering off although CTDB runs, or on although it does not."""
     resources = config.cib.resources if config.cib else []
-    agents = [one for one in resources if _is_ctdb(one.type)]
-    # the agent writes the word itself, where it has CTDB start Samba
-    writes = any(is_true(one.parameters, "ctdb_manages_samba", False) and one.kind == "ocf" for one in agents)
-    shares = bool(agents) or any(_of_ctdb(config))
-    for one in _of_samba(config):
-        value, place = one.options.get(("global", "clustering"), ("no", one.sections["global"]))
+    agents = [resource for resource in resources if _is_ctdb(resource.type)]
+    # The CTDB agent turns clustering on by itself when CTDB manages Samba.
+    agent_enables_it = any(is_true(agent.parameters, "ctdb_manages_samba", False) and agent.kind == "ocf" for agent in agents)
+    uses_ctdb = bool(agents) or any(_ctdb_confs(config))
+    for smb_conf in _smb_confs(config):
+        value, location = smb_conf.options.get(("global", "clustering"), ("no", smb_conf.sections["global"]))
         is_on = value.lower() in ("yes", "true", "1", "on")
-        if shares and not is_on and not writes:
-            yield diagnostic_at(place, message="clustering is off, and the nodes share their files by CTDB: each Samba knows its own "
-                                 "locks and users only: two clients write to one file")
-        elif is_on and not shares and resources and any(re.search(r"smb|samba", part.type) for part in resources):
-            yield diagnostic_at(place, message="clustering is on, and nobody runs CTDB: smbd does not start without it")
+        if uses_ctdb and not is_on and not agent_enables_it:
+            yield diagnostic_at(location, message="clustering is off, but the nodes use CTDB: each Samba knows only its own locks and users, so two clients can write to one file")
+        elif is_on and not uses_ctdb and resources and any(re.search(r"smb|samba", resource.type) for resource in resources):
+            yield diagnostic_at(location, message="clustering is on, but no resource runs CTDB: smbd does not start without it")
 
 
 @rule("samba-shut-in", "smb.conf(5): interfaces, bind interfaces only", SHOWN_BY_POWER_LOSS)
-def shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Samba that listens on the addresses of one node, and not on the one that moves."""
-    there = floating_addresses(config)
-    for one in _of_samba(config) if there else ():
-        told, place = one.options.get(("global", "interfaces"), ("", ""))
-        only, _ = one.options.get(("global", "bind interfaces only"), ("no", ""))
-        entries = re.split(r"[,\s]+", told)
-        if only.lower() not in ("yes", "true", "1") or not all(re.match(r"lo$|\d+\.", its) for its in entries):
-            continue  # the name of a card: all that is on it
-        own = {its.partition("/")[0] for its in entries} & node_addresses(config)
-        if own or not any(_is_in(address, its) for address in there for its in entries):
-            yield diagnostic_at(place, message=f"Samba listens on {told} alone, and not on {', '.join(sorted(there))}, which moves: "
-                                 "after a failover nobody reaches it")
+def samba_shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Samba binds only to interfaces that do not include the VIP."""
+    vips = floating_addresses(config)
+    for smb_conf in _smb_confs(config) if vips else ():
+        interfaces, location = smb_conf.options.get(("global", "interfaces"), ("", ""))
+        bind_only, _ = smb_conf.options.get(("global", "bind interfaces only"), ("no", ""))
+        entries = re.split(r"[,\s]+", interfaces)
+        if bind_only.lower() not in ("yes", "true", "1") or not all(re.match(r"lo$|\d+\.", entry) for entry in entries):
+            continue  # an interface name includes all addresses on that interface
+        own = {entry.partition("/")[0] for entry in entries} & node_addresses(config)
+        if own or not any(_is_in_network(address, entry) for address in vips for entry in entries):
+            yield diagnostic_at(location, message=f"Samba listens only on {interfaces}, not on the VIP {', '.join(sorted(vips))}: clients cannot reach it after a failover")
 
 
 @cib_rule("samba-started-twice", "ocf_heartbeat_CTDB(7): ctdb_manages_samba", SHOWN_BY_MOVE)
-def started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Samba is started by CTDB, and by the cluster: who stops one stops the other."""
-    units = [one for one in config.cib.resources if re.fullmatch(r"smbd?|samba|nmbd?", one.type.removesuffix(
-        ".service")) and one.kind != "ocf"]
-    told = [one.parameters["ctdb_manages_samba"][1] for one in config.cib.resources
-            if one.type == "CTDB" and is_true(one.parameters, "ctdb_manages_samba", False)]
-    told += [place for one in _of_ctdb(config) for (_, word), (value, place) in one.options.items()
-             if word == "ctdb_manages_samba" and value.lower() in ("yes", "true", "1")]
-    if units and told:
-        yield diagnostic_at(*told, *(one.location for one in units),
-                 message=f"CTDB starts Samba, and so does {units[0].id}: where one of them stops it, it is dead for the "
-                      "other")
+def samba_started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Both CTDB and a cluster resource start Samba."""
+    units = [resource for resource in config.cib.resources if re.fullmatch(r"smbd?|samba|nmbd?", resource.type.removesuffix(
+        ".service")) and resource.kind != "ocf"]
+    locations = [resource.parameters["ctdb_manages_samba"][1] for resource in config.cib.resources
+            if resource.type == "CTDB" and is_true(resource.parameters, "ctdb_manages_samba", False)]
+    locations += [location for ctdb_conf in _ctdb_confs(config) for (_, key), (value, location) in ctdb_conf.options.items()
+             if key == "ctdb_manages_samba" and value.lower() in ("yes", "true", "1")]
+    if units and locations:
+        yield diagnostic_at(*locations, *(resource.location for resource in units),
+                 message=f"both CTDB and {units[0].id} start Samba: when one of them stops it, the other sees a failure")
 
 
-@rule("ctdb-lock-missing", f"{_MAN}: recovery lock", SHOWN_BY_PARTITION)
-def lock(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Without a lock that all nodes see, each half of a split goes on alone."""
+@rule("ctdb-lock-missing", f"{_MANUAL}: recovery lock", SHOWN_BY_PARTITION)
+def ctdb_lock_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """CTDB has no recovery lock on shared storage, so both sides of a partition keep serving."""
     resources = config.cib.resources if config.cib else []
-    if any(one.value("ctdb_recovery_lock") for one in resources):
-        return  # the agent's holds
-    shared = [one.value("directory") for one in resources if one.type == "Filesystem" and one.clone is not None
-              and one.value("directory")]
-    for one in _of_ctdb(config):
-        told = [one.options[key] for key in (("cluster", "recovery lock"), ("cluster", "cluster lock"),
-                                          ("", "ctdb_recovery_lock")) if key in one.options and one.options[key][0]]
-        if not told:
-            yield diagnostic_at(one.sections.get("cluster", one.file.source.at(1)),
-                     message="CTDB has no recovery lock: when the nodes don't see each other, each half recovers alone, "
-                          "and both write")
-        for path, place in told[:1]:
+    if any(resource.value("ctdb_recovery_lock") for resource in resources):
+        return  # the agent's parameter takes precedence
+    shared = [resource.value("directory") for resource in resources if resource.type == "Filesystem" and resource.clone is not None
+              and resource.value("directory")]
+    for ctdb_conf in _ctdb_confs(config):
+        locks = [ctdb_conf.options[key] for key in (("cluster", "recovery lock"), ("cluster", "cluster lock"),
+                                          ("", "ctdb_recovery_lock")) if key in ctdb_conf.options and ctdb_conf.options[key][0]]
+        if not locks:
+            yield diagnostic_at(ctdb_conf.sections.get("cluster", ctdb_conf.file.source.at(1)),
+                     message="CTDB has no recovery lock: in a network partition each side recovers on its own, and both write")
+        for path, place in locks[:1]:
             if path.startswith("/") and shared and not any(is_under(path, to) for to in shared):
                 yield diagnostic_at(place, message=f"the recovery lock {path} is on no file system that all nodes have "
                                      f"({', '.join(shared)}): each holds its own, and all are the first")
 
 
-@rule("ctdb-nodes", f"{_MAN}: nodes, the private address of each node, the same on all", SHOWN_BY_POWER_LOSS)
-def nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A node that CTDB looks for at another address, or not at all."""
+@rule("ctdb-nodes", f"{_MANUAL}: nodes, the private address of each node, the same on all", SHOWN_BY_POWER_LOSS)
+def ctdb_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """CTDB's nodes file repeats an address, lists a wrong one, or omits a node."""
     own = node_addresses(config)
-    for lines in _lists(config, _ADDRESS):
+    for lines in _list_files(config, _ADDRESS):
         seen: dict[str, str] = {}
-        strange = [(text, place) for text, place in lines if text not in own]
-        for text, place in lines:
-            if (first := seen.setdefault(text, place)) != place:
-                yield diagnostic_at(place, first, message=f"{text} is there twice: ctdbd does not start")
-        if strange and len(strange) < len(lines):  # CTDB may have a network of its own
-            yield diagnostic_at(*(place for _, place in strange), message=f"{' '.join(text for text, _ in strange)} is no address of "
+        unknown = [(text, location) for text, location in lines if text not in own]
+        for text, location in lines:
+            if (first := seen.setdefault(text, location)) != location:
+                yield diagnostic_at(location, first, message=f"{text} is listed twice: ctdbd does not start")
+        if unknown and len(unknown) < len(lines):  # if none is known, CTDB may have its own network
+            yield diagnostic_at(*(location for _, location in unknown), message=f"{' '.join(text for text, _ in unknown)} is no address of "
                      "a node: ctdbd does not find itself there, and does not start")
-        elif own and not strange and len(seen) == len(lines) < len(config.members):
-            yield diagnostic_at(lines[-1][1], message=f"{len(lines)} nodes, and the cluster has {len(config.members)}: CTDB does "
-                                        "not start on who is not listed")
+        elif own and not unknown and len(seen) == len(lines) < len(config.members):
+            yield diagnostic_at(lines[-1][1], message=f"{len(lines)} nodes are listed, but the cluster has {len(config.members)}: CTDB does not start on an unlisted node")
 
 
-@rule("ctdb-addresses", f"{_MAN}: public addresses are on no card before CTDB brings them", SHOWN_BY_POWER_LOSS)
-def public(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Addresses for clients that a node has itself, that the cluster moves too, or that are in no network of theirs."""
-    own, moved = node_addresses(config), floating_addresses(config)
-    for lines in _lists(config, _PUBLIC):
-        told = [(*_PUBLIC.fullmatch(text).groups(), place) for text, place in lines]
-        told = [one for one in told if is_address(one[0]) and int(one[1]) <= 32]
+@rule("ctdb-addresses", f"{_MANUAL}: public addresses are on no card before CTDB brings them", SHOWN_BY_POWER_LOSS)
+def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A CTDB public address is repeated, is already in use, or is in the wrong network."""
+    own, vips = node_addresses(config), floating_addresses(config)
+    for lines in _list_files(config, _PUBLIC_ADDRESS):
+        entries = [(*_PUBLIC_ADDRESS.fullmatch(text).groups(), location) for text, location in lines]
+        entries = [entry for entry in entries if is_address(entry[0]) and int(entry[1]) <= 32]
         seen: dict[str, str] = {}
-        cards: dict[str, list[tuple[str, str, str]]] = {}
-        for address, bits, card, place in told:
-            if (first := seen.setdefault(address, place)) != place:
-                yield diagnostic_at(place, first, message=f"{address} is there twice: an address for clients less than it seems")
-            elif address in own or address in moved:
-                whose = "a node's own address" if address in own else "moved by the cluster, too"
-                yield diagnostic_at(place, message=f"{address} is {whose}: two nodes answer for it, and CTDB takes it off the card")
+        by_interface: dict[str, list[tuple[str, str, str]]] = {}
+        for address, bits, interface, location in entries:
+            if (first := seen.setdefault(address, location)) != location:
+                yield diagnostic_at(location, first, message=f"{address} is listed twice: there is one public address fewer than intended")
+            elif address in own or address in vips:
+                description = "the fixed address of a node" if address in own else "also a VIP of the cluster"
+                yield diagnostic_at(location, message=f"{address} is {description}: two nodes answer for it, and CTDB removes it from the interface")
             network = str(ipaddress.IPv4Network(f"{address}/{bits}", strict=False))
-            cards.setdefault(card or "", []).append((address, network, place))
-        for card, there in cards.items():
-            networks = [network for _, network, _ in there]
+            by_interface.setdefault(interface or "", []).append((address, network, location))
+        for interface, interface_entries in by_interface.items():
+            networks = [network for _, network, _ in interface_entries]
             known = {network for network in networks if any(
-                ipaddress.IPv4Address(one) in ipaddress.IPv4Network(network) for one in own
-                if _ADDRESS.fullmatch(one) and is_address(one))}
-            for address, network, place in there:
-                if networks.count(network) == 1 and len(set(networks)) == 2 and (known or len(there) > 2) \
+                ipaddress.IPv4Address(node_address) in ipaddress.IPv4Network(network) for node_address in own
+                if _ADDRESS.fullmatch(node_address) and is_address(node_address))}
+            for address, network, location in interface_entries:
+                if networks.count(network) == 1 and len(set(networks)) == 2 and (known or len(interface_entries) > 2) \
                         and network not in known:
-                    yield diagnostic_at(place, message=f"{address} is in {network}, and the others of {card or 'the card'} in "
-                                         f"{' '.join(sorted(set(networks) - {network}))}: nobody reaches it there")
+                    yield diagnostic_at(location, message=f"{address} is in {network}, but the other addresses of {interface or 'the interface'} are in {' '.join(sorted(set(networks) - {network}))}: clients cannot reach it")
 
 
 @rule("share-not-shared", "smb.conf(5), path; Samba wiki, CTDB and Clustered Samba", SHOWN_BY_POWER_LOSS)
-def share(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A share that is on each node's own disk, where the cluster has one for it."""
+def share_not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A Samba share is on the node's local disk, not on a file system of the cluster."""
     resources = config.cib.resources if config.cib else []
-    mounts = [one.value("directory").rstrip("/") for one in resources if one.type == "Filesystem"
-              and len(one.value("directory")) > 1]
-    for one in _of_samba(config) if mounts else ():
-        for (section, word), (path, place) in one.options.items():
-            if word in ("path", "directory") and section != "global" and path.startswith("/") and not any(
-                    f"{path}/".startswith(f"{mount}/") for mount in mounts) and not _ITS_OWN.match(path):
-                yield diagnostic_at(place, message=f"[{section}]: {path} is on no file system of the cluster ({', '.join(mounts)}): "
-                                     "after a failover clients find another folder, or none")
+    mounts = [resource.value("directory").rstrip("/") for resource in resources if resource.type == "Filesystem"
+              and len(resource.value("directory")) > 1]
+    for smb_conf in _smb_confs(config) if mounts else ():
+        for (section, key), (path, location) in smb_conf.options.items():
+            if key in ("path", "directory") and section != "global" and path.startswith("/") and not any(
+                    f"{path}/".startswith(f"{mount}/") for mount in mounts) and not _LOCAL_PATH.match(path):
+                yield diagnostic_at(location, message=f"[{section}]: {path} is not on a file system of the cluster ({', '.join(mounts)}): after a failover clients see a different directory, or none")

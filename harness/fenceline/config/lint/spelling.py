@@ -1,5 +1,8 @@
-"""Words that Pacemaker and its agents do not know, a letter away from those that they do: what they say is ignored
-without a word. A word that is like none is somebody's own."""
+"""Rule for misspelled Pacemaker options and agent parameters.
+
+Pacemaker and its agents silently ignore unknown names. A name that resembles no known one is assumed to be a custom
+attribute.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +16,9 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import BOOLEANS, Settings
 from fenceline.model.pacemaker_options import META_ATTRIBUTES, PROPERTIES, FIELD_BY_PROPERTY
 
-#: {what knows them: the words}
-_KNOWN = {name: words.split() for name, words in {
-    # with what topologies are never told, or what Pacemaker 1 called otherwise
+#: {kind of option, or agent: the names that it accepts}
+_KNOWN_NAMES = {name: names.split() for name, names in {
+    # Also the properties that topologies never set, and the names in Pacemaker 1.
     "properties": " ".join(sorted(PROPERTIES | FIELD_BY_PROPERTY.keys())) + """
         cluster-ipc-limit crmd-finalization-timeout crmd-integration-timeout crmd-transition-delay dc-version
         election-timeout enable-acl have-watchdog join-finalization-timeout join-integration-timeout
@@ -59,8 +62,8 @@ _KNOWN = {name: words.split() for name, words in {
         require_drbd_module_version_ge require_drbd_module_version_lt quorum_recovery unfence_extra_args
         unfence_if_all_uptodate remove_master_score_if_peer_primary""",
 }.items()}
-#: {what may be said of a word: the values}
-VALUES = {"no-quorum-policy": ("ignore", "freeze", "stop", "demote", "suicide", "fence"),
+#: {option: its valid values}
+VALID_VALUES = {"no-quorum-policy": ("ignore", "freeze", "stop", "demote", "suicide", "fence"),
           "stonith-action": ("reboot", "off", "poweroff"),
           "placement-strategy": ("default", "utilization", "minimal", "balanced"),
           "target-role": ("started", "stopped", "slave", "master", "unpromoted", "promoted"),
@@ -70,70 +73,70 @@ VALUES = {"no-quorum-policy": ("ignore", "freeze", "stop", "demote", "suicide", 
           "multiple-active": ("block", "stop_only", "stop_start", "stop_unexpected")}
 
 
-#: (where a word stands, where it belongs, what that is called)
-_ELSEWHERE = (("properties", "meta", "the resources' meta attributes (rsc_defaults)"),
-              ("meta", "properties", "the cluster's own properties"))
+#: (where an option is set, where it belongs, description of the right place)
+_MISPLACED = (("properties", "meta", "the resources' meta attributes (rsc_defaults)"),
+              ("meta", "properties", "the cluster properties"))
 
 
-def meant(word: str, known: list[str]) -> str:
-    """The known word that ``word`` seems to be; "" where it is known, or like none. Agents take a hyphen for an
-    underscore; Pacemaker itself does not (2.1.5 knows failure-timeout, and no failure_timeout)."""
-    if word in known or known not in (_KNOWN["properties"], _KNOWN["meta"]) and (
-            word.replace("_", "-") in known or word.replace("-", "_") in known):
+def intended_option(name: str, known: list[str]) -> str:
+    """Return the known name that ``name`` is probably a typo of, or "" if it is valid or resembles none.
+
+    Agents accept a hyphen for an underscore. Pacemaker does not: 2.1.5 knows failure-timeout, but not failure_timeout.
+    """
+    if name in known or known not in (_KNOWN_NAMES["properties"], _KNOWN_NAMES["meta"]) and (
+            name.replace("_", "-") in known or name.replace("-", "_") in known):
         return ""
-    plain = {one.lower().replace("_", "-"): one for one in known}
-    near = get_close_matches(word.lower().replace("_", "-"), plain, 1, 0.87)
-    # of a short word two letters that were exchanged are much
-    near = near or [one for one in plain if sorted(one) == sorted(word.lower().replace("_", "-"))]
-    return plain[near[0]] if near else ""
+    normalized = {candidate.lower().replace("_", "-"): candidate for candidate in known}
+    similar = get_close_matches(name.lower().replace("_", "-"), normalized, 1, 0.87)
+    # Two swapped letters in a short name fall below the similarity cutoff.
+    similar = similar or [candidate for candidate in normalized if sorted(candidate) == sorted(name.lower().replace("_", "-"))]
+    return normalized[similar[0]] if similar else ""
 
 
-def _told(cib: Cib) -> Iterator[tuple[str, Settings, list[str]]]:
-    """(whose, its settings, the words that it may have) of all that has any."""
-    whole = [one for block in cib.root.all("crm_config") for one in block.all("cluster_property_set")]
-    for block in whole:
-        # agents and people have sets of their own
-        if block.get("id") in ("cib-bootstrap-options", "") or len(whole) == 1:
-            yield "", cib.properties, _KNOWN["properties"]
+def _option_sets(cib: Cib) -> Iterator[tuple[str, Settings, list[str]]]:
+    """Yield (owner's id, settings, known names) for the cluster properties, meta attributes and agent parameters."""
+    property_sets = [element for block in cib.root.all("crm_config") for element in block.all("cluster_property_set")]
+    for block in property_sets:
+        # Agents and administrators may add their own property sets.
+        if block.get("id") in ("cib-bootstrap-options", "") or len(property_sets) == 1:
+            yield "", cib.properties, _KNOWN_NAMES["properties"]
             break
-    for one in (*(one for block in cib.root.all("resources") for one in block.walk()), *cib.root.all("rsc_defaults")):
-        if one.tag in ("primitive", "group", "clone", "master", "rsc_defaults"):
-            yield one.get("id"), cib.meta_of(one), _KNOWN["meta"]
-    for one in cib.primitives:
-        known = (PARAMETERS | _KNOWN).get(one.type if one.provider in ("heartbeat", "linbit", "suse") else one.kind)
+    for element in (*(element for block in cib.root.all("resources") for element in block.walk()), *cib.root.all("rsc_defaults")):
+        if element.tag in ("primitive", "group", "clone", "master", "rsc_defaults"):
+            yield element.get("id"), cib.meta_of(element), _KNOWN_NAMES["meta"]
+    for element in cib.primitives:
+        known = (PARAMETERS | _KNOWN_NAMES).get(element.type if element.provider in ("heartbeat", "linbit", "suse") else element.kind)
         if known:
-            yield one.id, one.parameters, known
+            yield element.id, element.parameters, known
 
 
-def misspelt(config: SourceConfig) -> dict[str, str]:
-    """{the word that was meant: where another one stands}"""
-    return {right: place for _, told, known in _told(config.cib) for word, (_, place) in told.items()
-            if (right := meant(word, known)) and right not in told}
+def misspelled_options(config: SourceConfig) -> dict[str, str]:
+    """Return {intended name: location of its misspelling}."""
+    return {intended: location for _, settings, known in _option_sets(config.cib) for name, (_, location) in settings.items()
+            if (intended := intended_option(name, known)) and intended not in settings}
 
 
 @cib_rule("word-unknown", "Pacemaker Explained: cluster options, meta attributes; the agent's metadata",
           "no scenario: what is misspelt is ignored")
-def unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A word, or a value, that is spelt otherwise: the default holds."""
-    for whose, told, known in _told(config.cib):
-        name = f"{whose}: " if whose else ""
-        for word, (value, place) in told.items():
-            if (right := meant(word, known)) and right not in told:
-                yield diagnostic_at(place, message=f"{name}there is no {word}, but {right}: it is ignored, and the default holds")
-            there = next((where for mine, other, where in _ELSEWHERE if known is _KNOWN[mine] and word in _KNOWN[
-                other] and word not in known), "")
-            if there:
-                yield diagnostic_at(place, message=f"{name}{word} is one of {there}: here it is ignored, and the default holds")
-            wanted = BOOLEANS if word in _KNOWN["booleans"] else VALUES.get(word, ())
-            is_ours = known in (_KNOWN["properties"], _KNOWN["meta"], _KNOWN["LVM-activate"])
-            if is_ours and wanted and value and value[0] != "#" and value.lower() not in wanted:
-                yield diagnostic_at(place, message=f"{name}{word} is {value}, which is none of {', '.join(wanted)}: it is ignored, "
-                                     "and the default holds")
+def word_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An option or its value is misspelled, or the option is in the wrong section, so the default applies."""
+    for owner, settings, known in _option_sets(config.cib):
+        prefix = f"{owner}: " if owner else ""
+        for option, (value, location) in settings.items():
+            if (intended := intended_option(option, known)) and intended not in settings:
+                yield diagnostic_at(location, message=f"{prefix}there is no {option} (did you mean {intended}?): it is ignored, and the default applies")
+            right_section = next((description for section, other, description in _MISPLACED if known is _KNOWN_NAMES[section] and option in _KNOWN_NAMES[
+                other] and option not in known), "")
+            if right_section:
+                yield diagnostic_at(location, message=f"{prefix}{option} belongs in {right_section}: it is ignored here, and the default applies")
+            valid_values = BOOLEANS if option in _KNOWN_NAMES["booleans"] else VALID_VALUES.get(option, ())
+            is_checked = known in (_KNOWN_NAMES["properties"], _KNOWN_NAMES["meta"], _KNOWN_NAMES["LVM-activate"])
+            if is_checked and valid_values and value and value[0] != "#" and value.lower() not in valid_values:
+                yield diagnostic_at(location, message=f"{prefix}{option} is {value}, which is not one of {', '.join(valid_values)}: it is ignored, and the default applies")
     cib = config.cib
-    for one in (one for block in cib.as_written.all("resources") for one in block.walk()):
-        # an agent may have a parameter of one word, notify; clones and groups have none
-        found = {word: place for word, (_, place) in cib.settings(one, "instance_attributes").items()
-                 if word in _KNOWN["meta"] and ("-" in word or one.tag != "primitive")}
-        if found:
-            yield diagnostic_at(*found.values(), message=f"{one.get('id')}: {', '.join(found)}: meta attributes among the parameters "
-                                           "(params), where Pacemaker does not read them")
+    for element in (element for block in cib.as_written.all("resources") for element in block.walk()):
+        # An agent may have a one-word parameter such as notify. Clones and groups have no parameters.
+        misplaced = {option: location for option, (_, location) in cib.settings(element, "instance_attributes").items()
+                 if option in _KNOWN_NAMES["meta"] and ("-" in option or element.tag != "primitive")}
+        if misplaced:
+            yield diagnostic_at(*misplaced.values(), message=f"{element.get('id')}: {', '.join(misplaced)}: these meta attributes are among the parameters (params), where Pacemaker ignores them")

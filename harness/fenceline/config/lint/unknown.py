@@ -1,4 +1,4 @@
-"""What is named and not there: resources and nodes of constraints, addresses that are none."""
+"""Rules for references to resources, nodes and templates that do not exist, and for missing parameters."""
 
 from __future__ import annotations
 
@@ -16,54 +16,52 @@ from fenceline.config.convert.keepalived import MOVES
 from fenceline.config.formats.names import is_address
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import ipv4_network
-from fenceline.config.lint.spelling import misspelt
-from fenceline.config.lint.storage import mounts
+from fenceline.config.lint.spelling import misspelled_options
+from fenceline.config.lint.storage import mounted_devices
 
 
-def strange_nodes(config: SourceConfig, constraint: Element) -> list[str]:
-    """The nodes that ``constraint`` names, and the cluster has not."""
+def unknown_nodes(config: SourceConfig, constraint: Element) -> list[str]:
+    """Return the node names in ``constraint`` that are not nodes of the cluster."""
     known = config.known_nodes
-    named = [constraint.get("node"), *(one.get("value") for one in constraint.walk()
-                                       if one.get("attribute") == "#uname" and one.get("operation") == "eq")]
+    named = [constraint.get("node"), *(expression.get("value") for expression in constraint.walk()
+                                       if expression.get("attribute") == "#uname" and expression.get("operation") == "eq")]
     return [name for name in named if name and known and name.lower() not in known]
 
 
-@cib_rule("constraint-unknown", "Pacemaker Explained, constraints: one of what there is not has no effect", SHOWN_BY_STANDBY)
-def constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A name that was spelt otherwise, or has gone."""
+@cib_rule("constraint-unknown", "Pacemaker Explained, constraints: a constraint on an unknown resource has no effect", SHOWN_BY_STANDBY)
+def constraint_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A constraint names a resource or node that does not exist."""
     cib = config.cib
-    known = {one.get("id"): one for block in cib.root.all("resources", "tags") for one in block.walk() if one.get("id")}
+    known = {element.get("id"): element for block in cib.root.all("resources", "tags") for element in block.walk() if element.get("id")}
     lines = cib.source.text.splitlines()
-    told = (re.match(r"[^:]+:(\d+): ", note) for note in config.unread)
-    unread = [lines[int(match[1]) - 1] for match in told if match and int(match[1]) <= len(lines)]
-    named: dict[str, list[Element]] = {}
-    for one in (one for block in cib.as_written.all("constraints") for one in block.children):
-        names = [one.get(word) for word in ("rsc", "with-rsc", "first", "then")]
-        for name in dict.fromkeys([*names, *(ref.get("id") for ref in one.walk() if ref.tag == "resource_ref")]):
+    note_matches = (re.match(r"[^:]+:(\d+): ", note) for note in config.unread)
+    unread = [lines[int(match[1]) - 1] for match in note_matches if match and int(match[1]) <= len(lines)]
+    constraints_by_resource: dict[str, list[Element]] = {}
+    for constraint in (constraint for block in cib.as_written.all("constraints") for constraint in block.children):
+        names = [constraint.get(attribute) for attribute in ("rsc", "with-rsc", "first", "then")]
+        for name in dict.fromkeys([*names, *(ref.get("id") for ref in constraint.walk() if ref.tag == "resource_ref")]):
             if name:
-                named.setdefault(name, []).append(one)
-    gone: dict[str, list[Element]] = {}
-    for name, users in named.items():
+                constraints_by_resource.setdefault(name, []).append(constraint)
+    dangling: dict[str, list[Element]] = {}
+    for name, users in constraints_by_resource.items():
         if name in known or any(name in line for line in unread):
             continue
-        near = intended_name(name, known)
-        # where nobody uses the other name, that is the one that is wrong
-        places = [cib.at(known[near])] if near and near not in named else []
-        yield diagnostic_at(*map(cib.at, users), *places,
-                 message=f"{', '.join(one.get('id') for one in users)}: there is no resource {name}"
-                      f"{f' (but {near})' if near else ''}: it has no effect")
-        gone[name] = users
-    for one in cib.constraints("rsc_location"):
-        nodes = [] if any(one.get("id") == user.get("id") for users in gone.values() for user in users) else \
-            strange_nodes(config, one)
+        intended = intended_name(name, known)
+        # If no constraint uses the similar name, the resource's own name may be the typo.
+        locations = [cib.at(known[intended])] if intended and intended not in constraints_by_resource else []
+        yield diagnostic_at(*map(cib.at, users), *locations,
+                 message=f"{', '.join(constraint.get('id') for constraint in users)}: there is no resource {name}{f' (did you mean {intended}?)' if intended else ''}: the constraint has no effect")
+        dangling[name] = users
+    for constraint in cib.constraints("rsc_location"):
+        nodes = [] if any(constraint.get("id") == user.get("id") for users in dangling.values() for user in users) else \
+            unknown_nodes(config, constraint)
         if nodes:
-            inner = [cib.at(part) for part in one.walk() if part.get("value") in nodes]
-            yield diagnostic_at(*inner, cib.at(one), message=f"{one.get('id')}: there is no node {' and no '.join(nodes)} (but "
-                                               f"{', '.join(config.members)}): it has no effect")
+            expressions = [cib.at(element) for element in constraint.walk() if element.get("value") in nodes]
+            yield diagnostic_at(*expressions, cib.at(constraint), message=f"{constraint.get('id')}: there is no node {' and no '.join(nodes)} (nodes: {', '.join(config.members)}): the constraint has no effect")
 
 
-#: Parameters without which an agent does not start, as its metadata says.
-_MUST = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"), "LVM-activate": ("vgname", "vg_access_mode"),
+#: {agent: the parameters that its metadata requires}
+_REQUIRED_PARAMETERS = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"), "LVM-activate": ("vgname", "vg_access_mode"),
          "drbd": ("drbd_resource",), "exportfs": ("clientspec", "directory"), "VirtualDomain": ("config",),
          "db2": ("instance",), "SAPInstance": ("InstanceName",), "iSCSITarget": ("iqn",), "oracle": ("sid",),
          "oralsnr": ("sid",), "iSCSILogicalUnit": ("target_iqn", "lun", "path"), "iscsi": ("portal", "target"),
@@ -74,132 +72,130 @@ _MUST = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"), "LVM-activat
 
 
 @cib_rule("parameter-missing", "the agent's metadata: required parameters; resource templates", SHOWN_BY_POWER_LOSS)
-def missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An agent that does not start as it is not told enough, and a template that there is not."""
+def parameter_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A resource lacks a required parameter, or names a template that does not exist."""
     cib = config.cib
-    known = [one.get("id") for one in cib.as_written.walk() if one.tag == "template"]
-    there = f" (but {', '.join(known)})" if known else ""
-    for one in cib.as_written.walk():
-        if one.tag == "primitive" and one.get("template") and one.get("template") not in known:
-            yield diagnostic_at(cib.at(one), message=f"{one.get('id')}: there is no template {one.get('template')}{there}: it has no "
-                                       "agent")
-    for one in cib.resources:
-        names = [name for name in _MUST.get(one.type, ()) if name not in one.parameters
-                 and one.provider in ("heartbeat", "linbit", "pacemaker", "suse")
-                 and not _is_told(config, one, name)]
-        # a word that is nearly so is told by its own rule
-        if names and not set(names) & misspelt(config).keys():
-            yield diagnostic_at(one.location, *(place for _, place in list(one.parameters.values())[:1]),
-                     message=f"{one.id} ({one.agent}) must be told {', '.join(names)}, and is not: it never starts")
+    templates = [primitive.get("id") for primitive in cib.as_written.walk() if primitive.tag == "template"]
+    defined = f" (defined: {', '.join(templates)})" if templates else ""
+    for primitive in cib.as_written.walk():
+        if primitive.tag == "primitive" and primitive.get("template") and primitive.get("template") not in templates:
+            yield diagnostic_at(cib.at(primitive), message=f"{primitive.get('id')}: there is no template {primitive.get('template')}{defined}: the resource has no agent")
+    for primitive in cib.resources:
+        names = [name for name in _REQUIRED_PARAMETERS.get(primitive.type, ()) if name not in primitive.parameters
+                 and primitive.provider in ("heartbeat", "linbit", "pacemaker", "suse")
+                 and not _is_set_by_variable(config, primitive, name)]
+        # word-unknown reports a misspelled parameter.
+        if names and not set(names) & misspelled_options(config).keys():
+            yield diagnostic_at(primitive.location, *(location for _, location in list(primitive.parameters.values())[:1]),
+                     message=f"{primitive.id} ({primitive.agent}) lacks the required parameter {', '.join(names)}: it never starts")
 
 
-def _is_told(config: SourceConfig, one: Primitive, name: str) -> bool:
-    """Whether ``one`` is told ``name`` by a variable that nobody knows here."""
-    return any(note.startswith(f"{one.location}: ") and re.search(rf" {name}=[^ ]*\$", note)
+def _is_set_by_variable(config: SourceConfig, resource: Primitive, name: str) -> bool:
+    """Return whether a script sets the parameter ``name`` from a shell variable whose value is unknown."""
+    return any(note.startswith(f"{resource.location}: ") and re.search(rf" {name}=[^ ]*\$", note)
                for note in config.unread)
 
 
-#: Four numbers with dots between them; a version has letters, or more or less of them.
-_FOUR = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
+#: Four dot-separated numbers. Version strings have letters, or a different number of parts.
+_DOTTED_QUAD = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
 
 
 @rule("address-wrong", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", SHOWN_BY_POWER_LOSS)
-def addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A floating address that no card takes."""
-    told = [(one.value("ip"), one.parameters["ip"][1]) for one in (config.cib.resources if config.cib else ())
-            if one.type in ADDRESS_AGENTS and "ip" in one.parameters]
+def address_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An address or netmask is invalid, or a VIP is the network or broadcast address."""
+    vips = [(resource.value("ip"), resource.parameters["ip"][1]) for resource in (config.cib.resources if config.cib else ())
+            if resource.type in ADDRESS_AGENTS and "ip" in resource.parameters]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        told += [(one.get("address"), source.at(one.line)) for one in root.walk() if one.tag == "ip"
-                 and one.get("address")]
-    for one in config.cib.resources if config.cib else ():
-        mask = one.value("cidr_netmask")
-        if one.type in ADDRESS_AGENTS and ":" not in one.value("ip") and mask.isdigit() and int(mask) > 32:
-            yield diagnostic_at(one.parameters["cidr_netmask"][1], message=f"{one.id}: cidr_netmask {mask} is no mask: it is up to "
-                                                             "32: the address never starts")
-        elif one.type in ADDRESS_AGENTS and ":" not in one.value("ip") and mask.isdigit() and int(mask) < 8:
-            yield diagnostic_at(one.parameters["cidr_netmask"][1],
-                     message=f"{one.id}: cidr_netmask {mask}: no network is so large: the node that has the address takes "
-                          "half of the world for its neighbours, and answers nobody there")
-        if one.type in ADDRESS_AGENTS and "/" in one.value("ip") and "$" not in one.value("ip"):
-            yield diagnostic_at(one.parameters["ip"][1], message=f"{one.id}: ip {one.value('ip')}: the mask has a word of its own "
-                                                   "(cidr_netmask): the agent takes it for no address, and never "
-                                                   "starts")
-    for text, place in told:
+        vips += [(element.get("address"), source.at(element.line)) for element in root.walk() if element.tag == "ip"
+                 and element.get("address")]
+    for resource in config.cib.resources if config.cib else ():
+        if resource.type not in ADDRESS_AGENTS:
+            continue
+        ip, mask = resource.value("ip"), resource.value("cidr_netmask")
+        if ":" not in ip and mask.isdigit() and int(mask) > 32:
+            yield diagnostic_at(resource.parameters["cidr_netmask"][1],
+                                message=f"{resource.id}: cidr_netmask {mask} is larger than 32: the address never starts")
+        elif ":" not in ip and mask.isdigit() and int(mask) < 8:
+            yield diagnostic_at(resource.parameters["cidr_netmask"][1],
+                                message=f"{resource.id}: cidr_netmask {mask} is implausibly short: the node with the VIP treats remote hosts as local and cannot answer them")
+        if "/" in ip and "$" not in ip:
+            yield diagnostic_at(resource.parameters["ip"][1],
+                                message=f"{resource.id}: ip {ip} includes a mask, which belongs in cidr_netmask: the agent rejects the address and never starts")
+    for text, location in vips:
         if not is_address(text.partition("/")[0]):
-            yield diagnostic_at(place, message=f"{text} is no address: it is never there")
-    known = {text.partition("/")[0] for text, _ in told}
-    for source, number, line in numbered_lines(one for one in config.files if one.kind != SERVICE_FILE):
-        for text in _FOUR.findall(line.partition("#")[0]):
+            yield diagnostic_at(location, message=f"{text} is not a valid address: it never starts")
+    known = {text.partition("/")[0] for text, _ in vips}
+    for source, number, line in numbered_lines(file for file in config.files if file.kind != SERVICE_FILE):
+        for text in _DOTTED_QUAD.findall(line.partition("#")[0]):
             if text not in known and not is_address(text):
-                yield diagnostic_at(source.at(number), message=f"{text} is no address: each number of it is up to 255")
-    masked = [*told, *_masked(config)]
+                yield diagnostic_at(source.at(number), message=f"{text} is not a valid address: each number must be 255 or less")
+    masked = [*vips, *_vips_with_masks(config)]
     networks = [net for text, _ in masked if "/" in text and (net := ipv4_network(text))]
-    for text, place in masked:
-        # one without a mask has that of the network that it is in
+    for text, location in masked:
+        # An address without a mask gets the mask of the network that contains it.
         address, _, mask = text.partition("/")
-        one = ipv4_network(address)
-        mask = mask or str(max((net.prefixlen for net in networks if one and one.subnet_of(net)), default=24))
-        if what := _whole_network(f"{address}/{mask}"):
-            yield diagnostic_at(place, message=f"{address} is {what}: no host can have it, and nobody reaches the service there")
+        host = ipv4_network(address)
+        mask = mask or str(max((net.prefixlen for net in networks if host and host.subnet_of(net)), default=24))
+        if description := _reserved_address(f"{address}/{mask}"):
+            yield diagnostic_at(location, message=f"{address} is {description}: no host can use it, so clients cannot reach the service")
 
 
-def _masked(config: SourceConfig) -> Iterator[tuple[str, str]]:
-    """(a floating address with its mask, its place), but for those of cluster.conf."""
-    for one in config.cib.resources if config.cib else ():
-        if one.type in ADDRESS_AGENTS and "ip" in one.parameters:
-            yield f"{one.value('ip')}/{one.value('cidr_netmask')}", one.parameters["ip"][1]
+def _vips_with_masks(config: SourceConfig) -> Iterator[tuple[str, str]]:
+    """Yield (VIP with its mask, location) from the CIB, keepalived.conf and haresources."""
+    for resource in config.cib.resources if config.cib else ():
+        if resource.type in ADDRESS_AGENTS and "ip" in resource.parameters:
+            yield f"{resource.value('ip')}/{resource.value('cidr_netmask')}", resource.parameters["ip"][1]
     for file in config.keepalived:
         yield from ((address.name, file.at(address)) for block in file.root.all("vrrp_instance")
                     for address in block.inside(*MOVES))
-    for file in config.haresources:  # IPaddr::ADDRESS/MASK/CARD, or without its agent
-        yield from (("/".join(word.rpartition("::")[2].split("/")[:2]), file.at_word(line, word))
-                    for line, words in file.lines for word in words[1:])
+    for file in config.haresources:  # IPaddr::ADDRESS/MASK/INTERFACE, where IPaddr:: is optional
+        yield from (("/".join(token.rpartition("::")[2].split("/")[:2]), file.at_word(line, token))
+                    for line, tokens in file.lines for token in tokens[1:])
 
 
-def _whole_network(text: str) -> str:
-    """What ``text`` (10.1.4.255/24) is, if it stands for its network or all in it; "" where it may be a host's."""
+def _reserved_address(text: str) -> str:
+    """Describe ``text`` if it is a network or broadcast address, such as 10.1.4.255/24. Return "" otherwise."""
     try:
-        one = ipaddress.IPv4Interface(text)
+        interface = ipaddress.IPv4Interface(text)
     except ValueError:
         return ""
-    if one.network.prefixlen > 30:  # both addresses are hosts'
+    if interface.network.prefixlen > 30:  # /31 and /32 have only host addresses
         return ""
-    return {one.network.broadcast_address: "its network's broadcast address",
-            one.network.network_address: "the network itself"}.get(one.ip, "")
+    return {interface.network.broadcast_address: "its network's broadcast address",
+            interface.network.network_address: "the network itself"}.get(interface.ip, "")
 
 
-#: What is mounted, as mount(8) and the agent know it.
-_TYPES = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs", "gfs2", "ocfs2", "nfs", "nfs4", "cifs", "smb3", "glusterfs",
+#: File system types that mount(8) and the Filesystem agent accept.
+_FILESYSTEM_TYPES = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs", "gfs2", "ocfs2", "nfs", "nfs4", "cifs", "smb3", "glusterfs",
           "ceph", "reiserfs", "jfs", "zfs", "vfat", "tmpfs", "f2fs", "lustre", "smbfs", "iso9660", "udf", "bind",
           "none", "auto")
 
 
-#: File systems of disks, be it of one machine or of several.
-_ON_DISKS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs2", "ocfs2", "reiserfs", "jfs")
+#: File systems on block devices, both local and clustered.
+_DISK_FILESYSTEMS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs2", "ocfs2", "reiserfs", "jfs")
 
 
 @rule("disk-misspelt", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", SHOWN_BY_POWER_LOSS)
-def disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A file system, or a name of iSCSI's, that there is not."""
+def disk_misspelt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A file system type, iSCSI name or iSCSI port is misspelled, or the type does not fit the device."""
     source, root = config.cluster_conf or (None, None)
-    told = list(mounts(config))
-    told += [(one.get("name"), one.get("fstype"), source.at(one.line)) for one in (root.walk() if root else ())
-             if one.tag in ("fs", "clusterfs", "netfs")]
-    for device, fstype, place in told:
-        near = intended_name(fstype, _TYPES) if fstype and fstype not in _TYPES else ""
-        if near:
-            yield diagnostic_at(place, message=f"{device}: there is no file system {fstype}, but {near}: it can't be mounted")
-        if fstype in _ON_DISKS and re.match(r"(?!/dev)([\w.-]+:|/)/", device):
-            yield diagnostic_at(place, message=f"{device} is another machine's, and {fstype} is of a disk: it can't be mounted")
+    mounted = list(mounted_devices(config))
+    mounted += [(element.get("name"), element.get("fstype"), source.at(element.line)) for element in (root.walk() if root else ())
+             if element.tag in ("fs", "clusterfs", "netfs")]
+    for device, fstype, location in mounted:
+        intended = intended_name(fstype, _FILESYSTEM_TYPES) if fstype and fstype not in _FILESYSTEM_TYPES else ""
+        if intended:
+            yield diagnostic_at(location, message=f"{device}: there is no file system type {fstype} (did you mean {intended}?): it cannot be mounted")
+        if fstype in _DISK_FILESYSTEMS and re.match(r"(?!/dev)([\w.-]+:|/)/", device):
+            yield diagnostic_at(location, message=f"{device} is a network share, but {fstype} needs a block device: it cannot be mounted")
         elif device.startswith("/dev/") and fstype in ("nfs", "nfs4", "cifs"):
-            yield diagnostic_at(place, message=f"{device} is a disk, and {fstype} another machine's: it can't be mounted")
-    for one in config.cib.resources if config.cib else ():
-        target = one.value("target") or one.value("iqn")
-        if one.type in ("iscsi", "iSCSITarget") and re.match(r"(?!iqn)\w{2,4}\.\d{4}-\d\d\.", target):
-            yield diagnostic_at(one.parameters["target" if "target" in one.parameters else "iqn"][1],
-                     message=f"{one.id}: {target} is no name of iSCSI's (iqn.YYYY-MM.domain:name): nobody answers to it")
-        port = one.value("portal").rpartition(":")[2]
-        if one.type == "iscsi" and port != "3260" and sorted(port) == sorted("3260"):
-            yield diagnostic_at(one.parameters["portal"][1], message=f"{one.id}: iSCSI's port is 3260, and this is {port}: nobody "
-                                                       "answers there")
+            yield diagnostic_at(location, message=f"{device} is a block device, but {fstype} is a network file system: it cannot be mounted")
+    for resource in config.cib.resources if config.cib else ():
+        target = resource.value("target") or resource.value("iqn")
+        if resource.type in ("iscsi", "iSCSITarget") and re.match(r"(?!iqn)\w{2,4}\.\d{4}-\d\d\.", target):
+            yield diagnostic_at(resource.parameters["target" if "target" in resource.parameters else "iqn"][1],
+                     message=f"{resource.id}: {target} is not a valid iSCSI name (iqn.YYYY-MM.domain:name): no target answers to it")
+        port = resource.value("portal").rpartition(":")[2]
+        if resource.type == "iscsi" and port != "3260" and sorted(port) == sorted("3260"):
+            yield diagnostic_at(resource.parameters["portal"][1], message=f"{resource.id}: the port is {port}, but iSCSI uses 3260: nothing answers there")

@@ -10,7 +10,7 @@ from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.corosynclinks import addresses_of, in_one_network, network
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.quorum import votes
+from fenceline.config.lint.quorum import total_votes
 
 #: Keys whose values are integers. Times are in milliseconds.
 _INTEGER_KEYS = frozenset({"version", "nodeid", "quorum_votes", "token", "token_retransmit", "hold", "join", "consensus",
@@ -93,9 +93,9 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
     for key in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
         if config.has_quorum_device and _is_on(corosync, key):
             yield diagnostic_at(corosync.last("quorum", key).location, message=f"{key} with a quorum device: Corosync does not start")
-    if auto_tie_breaker and not config.has_quorum_device and votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
+    if auto_tie_breaker and not config.has_quorum_device and total_votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
         outcome = "does not start" if _is_on(corosync, "last_man_standing") else "switches it off"
-        yield diagnostic_at(auto_tie_breaker.location, message=f"auto_tie_breaker with {votes(corosync)} votes and without wait_for_all: Corosync "
+        yield diagnostic_at(auto_tie_breaker.location, message=f"auto_tie_breaker with {total_votes(corosync)} votes and without wait_for_all: Corosync "
                                   f"{outcome}")
     expected = corosync.last("quorum", "expected_votes")
     if config.has_quorum_device and corosync.last("quorum", "device", "votes") is None:

@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, node_addresses
-from fenceline.config.lint.replicas import replicated
+from fenceline.config.lint.replicas import promotable_postgresql
 
 #: {option: (the value that Galera requires, the consequence of another value)}
 _GALERA_REQUIREMENTS = {"binlog_format": ("row", "the other nodes end up with different rows than the node that was written to"),
@@ -54,7 +54,7 @@ def check_galera_bind_address(config: SourceConfig, _budget: float) -> Iterator[
           SHOWN_BY_POWER_LOSS)
 def check_postgresql_replication(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """PostgreSQL refuses its replicas, or waits for a synchronous standby that never connects."""
-    databases = replicated(config)
+    databases = promotable_postgresql(config)
     addresses = {address for address in node_addresses(config) | floating_addresses(config) if is_address(address) and ":" not in address}
     for file in config.service_files:
         entries = [(source.at(number), line.partition("#")[0].split()) for source, number, line in numbered_lines([file])]
