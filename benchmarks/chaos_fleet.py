@@ -19,7 +19,7 @@ from typing import Any
 import dask
 import distributed
 
-from fenceline.chaos import fleet
+from fenceline.chaos.workers import fleet
 from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
@@ -42,7 +42,7 @@ def main(arguments: list[str]) -> int:
     """Prints seconds and episodes per second."""
     workers, episodes = (int(word) for word in (*arguments, "100", "10000")[:2]) if len(arguments) != 1 else (
         int(arguments[0]), 10000)
-    fleet._HERE["identity"] = IDENTITY
+    fleet._WORKER["identity"] = IDENTITY
     with tempfile.TemporaryDirectory() as base, dask.config.set(QUIET), distributed.LocalCluster(
             n_workers=workers, threads_per_worker=1, processes=False, protocol="tcp", host="127.0.0.1",
             dashboard_address=None, memory_limit=0,
@@ -54,9 +54,9 @@ def main(arguments: list[str]) -> int:
             for _ in crew.free:
                 if given < episodes:
                     ledger.begin(given, "x", "now")
-                    crew.give(0, Job(given, "x", "x", Path(base) / "episodes" / str(given), "x", 60.0))
+                    crew.submit(0, Job(given, "x", "x", Path(base) / "episodes" / str(given), "x", 60.0))
                     given += 1
-            news = crew.news(5.0)
+            news = crew.next_message(5.0)
             if news is not None and news.outcome:
                 done += ledger.end(news.number, outcome_from_json(news.outcome), 0.0)
         seconds = time.monotonic() - begun

@@ -20,7 +20,7 @@ from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.profile import Profile, load_profile
-from fenceline.chaos.schedule import SERVES_NOW, Schedule
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Schedule
 from fenceline.model.load import load_topology
 from fenceline.report.stats import bootstrap
 
@@ -76,8 +76,8 @@ class Model:
             hits.append(Hit(at, action.fault, state, role, running))
             course.append(state)
             taken = self._repertoire.footprint(action, schedule.length)
-            in_force.append((taken.end if action.at is not None else at + (action.lasts or 3.0), action.fault))
-            loses = target in NODES and any(target in cost.lost | cost.victims for cost in taken.costs)
+            in_force.append((taken.end_s if action.at is not None else at + (action.lasts or 3.0), action.fault))
+            loses = target in NODES and any(target in cost.lost | cost.victims for cost in taken.impacts)
             if loses and lost_at is None:
                 lost_at, out = at, target
                 back_at = at + max(action.lasts or 0.0, PHASES[-1][1]) + BOOTS_S
@@ -97,7 +97,7 @@ class Model:
     @staticmethod
     def _target(action, serves: str) -> str:
         node = action.parameters.get("node") or next(iter(action.parameters.get("nodes", ())), "")
-        return serves if node == SERVES_NOW else str(node)
+        return serves if node == ACTIVE_NODE_NOW else str(node)
 
 
 def _hit(fault: str | None = None, state: str = "", role: str = "", beside: str = "") -> Callable[[list[Hit]], bool]:

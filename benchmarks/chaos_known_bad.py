@@ -32,9 +32,9 @@ from fenceline.chaos.campaign_store import NAME, CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import family, load_profile
-from fenceline.chaos.retold import schedule_of_run
+from fenceline.chaos.run_to_schedule import schedule_of_run
 from fenceline.chaos.schedule import Action, Schedule, ScheduleError, dump_schedule, parse_schedule, topology_of
-from fenceline.chaos.worker import worker_command
+from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import say
 from fenceline.core.project import current_project
@@ -109,17 +109,17 @@ class Mistake:
             places = [place for place, alike in chosen if alike]
             if places != sorted(set(places)):
                 return -math.inf
-            together = sum(taken[one].end > taken[other].begin for one, other in pairwise(places))
+            together = sum(taken[one].end_s > taken[other].begin_s for one, other in pairwise(places))
             # what takes something away besides may hide it, the more so if it comes before
             besides = sum(3 if one.at is not None and place < max(places, default=0) else 1
                           for place, one in enumerate(schedule.actions)
-                          if place not in places and taken[place].costs[0] != Impact())
+                          if place not in places and taken[place].impacts[0] != Impact())
             return sum(alike for _, alike in chosen) + 8 * together - besides
         return max(map(worth, product(*([(-1, 0.0), *one.items()] for one in self._matches(schedule)))))
 
     def _alike(self, wanted: Action, action: Action) -> float:
         """0 for another fault that takes something else away; of the administrator's, which all stop a service, 1."""
-        needed, costs = (self._repertoire.footprint(one, _LENGTH_S).costs[0] for one in (wanted, action))
+        needed, costs = (self._repertoire.footprint(one, _LENGTH_S).impacts[0] for one in (wanted, action))
         is_named = action.fault == wanted.fault
         if needed == Impact():
             return 4.0 * is_named

@@ -38,8 +38,8 @@ from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import Profile
-from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule
-from fenceline.chaos.worker import worker_command
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule
+from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import say
 from fenceline.model.load import load_with_overrides
@@ -74,7 +74,7 @@ _SHOWN_BY = {
     "lease-from-the-future": (_do("clock-step", "rs-01", 1, seconds=30), _do("standby", "rs-01", 5)),
     "start-without-names": (_do("dns-gone", "rs-02", 1), _do("standby", "rs-01", 5)),
     "stands-still-while-it-starts": (_LEAVES, _do("stun", "rs-02", _STARTS, None, seconds=1.5)),
-    "failures-never-expire": (_kill("rs-01", 2), _kill(SERVES_NOW, 14)),
+    "failures-never-expire": (_kill("rs-01", 2), _kill(ACTIVE_NODE_NOW, 14)),
     "killed-after-a-takeover": (_LEAVES, _kill("rs-02", 9)),
     "stop-under-load": (_do("cpu-slow", "rs-01", 1), _do("standby", "rs-01", 5)),
     "stop-without-the-peer": (_do("reset", "rs-02", 2), _do("standby", "rs-01", 5)),
@@ -111,7 +111,7 @@ def _singles() -> list[Schedule]:
         schedule = _repertoire().generate(seed, _LENGTH_S, _DRIVER)
         for action in schedule.actions[:1]:
             alone = action.model_copy(update={"lasts": action.lasts and _PROFILE.lasts[1]})
-            node = action.parameters["node"].replace(SERVES_NOW, "rs-01")
+            node = action.parameters["node"].replace(ACTIVE_NODE_NOW, "rs-01")
             found.setdefault((action.fault, node), schedule.with_actions([alone]))
     return [found[key] for key in sorted(found)]
 

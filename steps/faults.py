@@ -149,7 +149,7 @@ def _healing(meant: list[tuple[type, StepText]]) -> Callable[..., None]:
     made = _signed(step, *meant[0], "when", (), lambda texts: set.intersection(
         *(set(needed(cls, says, texts)) for cls, says in meant)))
     # what else has that effect is undone too, where one of them can
-    made.heals = () if any(hasattr(cls, "heal_other") for cls, _ in meant) else tuple(cls.name for cls, _ in meant)
+    made.healing_step = () if any(hasattr(cls, "heal_other") for cls, _ in meant) else tuple(cls.name for cls, _ in meant)
     return made
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import shlex
 
-from fenceline.chaos.play import play_chaos
-from fenceline.chaos.schedule import resolved
+from fenceline.chaos.executor import run_chaos
+from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
 from fenceline.faults import shapes
 from fenceline.model.event import is_fencing
@@ -88,7 +88,7 @@ def somebody_is_fenced(context: ScenarioContext, seconds: str) -> None:
 @when(phrase(r'chaos of the profile "(?P<profile>[^"]+)" runs for <seconds>, seed (?P<seed>\d+)'))
 def chaos_runs(context: ScenarioContext, profile: str, seconds: str, seed: str) -> None:
     """What is drawn of the profile from that seed is done, and healed; the schedule is in the run folder."""
-    play_chaos(context, profile, float(seconds), int(seed))
+    run_chaos(context, profile, float(seconds), int(seed))
 
 
 @when(phrase(r'the fault "(?P<fault>[^"]+)" is healed'))
@@ -101,7 +101,7 @@ def fault_is_healed(context: ScenarioContext, fault: str) -> None:
 def fault_comes(context: ScenarioContext, fault: str, parameters: str) -> None:
     """One that no sentence of its own can say so: its parameters as for `fenceline fault inject`."""
     given = dict(word.partition("=")[::2] for word in shlex.split(parameters))
-    context.faults.inject(fault, **resolved(fault, given, context.node))
+    context.faults.inject(fault, **resolve_roles(fault, given, context.node))
 
 
 @when(phrase(r"the cluster software is restarted on one node after the other, whole again within <seconds> each time"))

@@ -86,10 +86,10 @@ def _elsewhere(config: pytest.Config) -> str | None:
 
 def _spread(config: pytest.Config) -> None:
     """The scenarios are run elsewhere."""
-    from fenceline.chaos.fleet import Fleet
-    from fenceline.chaos.hypervisor import Hypervisor
+    from fenceline.chaos.workers.fleet import Fleet
+    from fenceline.chaos.workers.ssh import SshWorker
     from fenceline.chaos.workers.identity import identity
-    from fenceline.chaos.spread import Spread, run_here
+    from fenceline.chaos.workers.remote_scenarios import RemoteScenarios, run_scenario_job
     from fenceline.machines.drivers import AUTO
     if getattr(config.option, "numprocesses", None) or option(config, "deb"):
         raise pytest.UsageError("fenceline: where scenarios run on other hosts there is no -n (each worker says how "
@@ -97,13 +97,13 @@ def _spread(config: pytest.Config) -> None:
     where, allure, say = _elsewhere(config), config.getoption("--alluredir", None), Say(config)
     options = given(config, "seed", "repeat", "rebuild", "release")
     if option(config, "scheduler"):
-        join = functools.partial(Fleet, where, identity(), say, run_here, option(config, "certificates"))
+        join = functools.partial(Fleet, where, identity(), say, run_scenario_job, option(config, "certificates"))
         options += given(config, "driver", "libvirt-uri")
     else:
-        join = functools.partial(Hypervisor, where, identity(), say)
+        join = functools.partial(SshWorker, where, identity(), say)
         options += ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else given(config, "driver")
     config.pluginmanager.register(
-        Spread(join, options, _runs(config), Path(allure) if allure else None,
+        RemoteScenarios(join, options, _runs(config), Path(allure) if allure else None,
                lambda folder: into_history(config, folder, say)), "fenceline-elsewhere")
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import SCHEDULE, Schedule, dump_schedule
-from fenceline.chaos.worker import serve
+from fenceline.chaos.workers.process import serve
 from fenceline.model.verdict import Verdict
 from tests.small_disk import fill
 

@@ -30,7 +30,7 @@ from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.worker import keep
+from fenceline.chaos.workers.process import save_outcome
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.model.load import load_topology
@@ -167,7 +167,7 @@ def go_on(folder) -> None:
 def test_an_outcome_that_was_kept_and_not_written_down_counts(tmp_path):
     night = Night(tmp_path / "night")
     night.ledger.begin(0, "topology: web-iscsi\nprofile: power\nactions: []\n", "2026-01-01T00:00:00")
-    keep(night.folder / EPISODES / "00000", Outcome(Verdict.PASS, "kept", seconds=7.0))
+    save_outcome(night.folder / EPISODES / "00000", Outcome(Verdict.PASS, "kept", seconds=7.0))
     assert night.run()[0].reason == "kept"
     assert 0 not in night.played and night.reaped == 0
 

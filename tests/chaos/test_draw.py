@@ -15,8 +15,8 @@ from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
 from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.profile import Profile, known_profiles, load_profile
-from fenceline.chaos.schedule import SERVES_NOW, Action, check, dump_schedule, parse_schedule
-from fenceline.chaos.survive import Survival, Taken
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule
+from fenceline.chaos.generation.survivability import Survivability, Footprint
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.judge.exemptions.survivability import exemption_reason
@@ -62,12 +62,12 @@ def test_an_episode_that_is_shorter_than_some_rests_has_an_action_all_the_same(w
 
 def test_what_stays_takes_away_until_the_end(web):
     stays = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "at": 5})
-    assert ScheduleGenerator(web, load_profile("power")).footprint(stays, 60).end == 60
+    assert ScheduleGenerator(web, load_profile("power")).footprint(stays, 60).end_s == 60
 
 
 def test_a_daemon_is_killed_where_it_runs(web):
     repertoire = ScheduleGenerator(web, Profile(ground="any", faults={"service-kill": 1}, moving=0))
-    assert {one.parameters["node"] for seed in range(20) for one in repertoire.generate(seed, 60).actions} == {SERVES_NOW}
+    assert {one.parameters["node"] for seed in range(20) for one in repertoire.generate(seed, 60).actions} == {ACTIVE_NODE_NOW}
 
 
 def test_chance_is_the_stream_that_python_promises():
@@ -103,7 +103,7 @@ def test_what_is_drawn_fits_and_is_read_back(topology):
     repertoire = ScheduleGenerator(about, load_profile("everything"), title="everything")
     for seed in range(10):
         schedule = repertoire.generate(seed, 90)
-        check(schedule, about, topology)
+        check_schedule(schedule, about, topology)
         assert all(action.at is None or 0 < action.at < 90 for action in schedule.actions)
         assert parse_schedule(yaml.safe_load(dump_schedule(schedule)), "again") == schedule
 
@@ -111,14 +111,14 @@ def test_what_is_drawn_fits_and_is_read_back(topology):
 def felt_together(repertoire, schedule):
     """For the moment at which each action of ``schedule`` begins, all that may be felt then."""
     taken = [repertoire.taken(action, schedule.length) for action in schedule.actions]
-    return [[other for other in taken if other.begin <= one.begin < other.over] for one in taken]
+    return [[other for other in taken if other.begin <= one.begin < other.recovered_s] for one in taken]
 
 
 @pytest.mark.parametrize("topology", TOPOLOGIES)
 def test_survivable_leaves_every_service_owed_at_every_moment(topology):
     """By the judge's own rule, in all that may be felt together, whoever of the legitimate victims is shot."""
     about = load_topology(topology)
-    survival = Survival(about)
+    survival = Survivability(about)
     repertoire = ScheduleGenerator(about, load_profile("network"), title="network")
     drawn = 0
     for seed in range(15):
@@ -176,13 +176,13 @@ def test_of_maintenance_only_one_other_fault_at_a_time(web):
         for together in felt_together(repertoire, repertoire.generate(seed, 120)):
             assert sum(not taken.is_admin for taken in together) <= 2  # one overlaps, each of its neighbours may
             if all(taken.is_admin for taken in together):
-                assert Survival(web).bears(together)
+                assert Survivability(web).is_survivable(together)
 
 
 def test_whoever_serves_then_is_weighed_as_everybody(web):
     repertoire = ScheduleGenerator(web, load_profile("power"))
-    action = Action.model_validate({"fault": "power-off", "with": {"node": SERVES_NOW}, "at": 5, "for": 5})
-    assert [sorted(cost.lost) for cost in repertoire.footprint(action, 60).costs] == [["rs-01"], ["rs-02"]]
+    action = Action.model_validate({"fault": "power-off", "with": {"node": ACTIVE_NODE_NOW}, "at": 5, "for": 5})
+    assert [sorted(cost.lost) for cost in repertoire.footprint(action, 60).impacts] == [["rs-01"], ["rs-02"]]
 
 
 def test_a_service_is_never_moved_to_whoever_serves_it_then(web):
@@ -190,7 +190,7 @@ def test_a_service_is_never_moved_to_whoever_serves_it_then(web):
     repertoire = ScheduleGenerator(web, Profile(ground="any", faults={"move": 1, "ban": 1}, moving=1))
     drawn = {(action.fault, action.parameters["node"]) for seed in range(20)
              for action in repertoire.generate(seed, 60).actions}
-    assert drawn == {("move", "rs-01"), ("move", "rs-02"), ("ban", SERVES_NOW)}
+    assert drawn == {("move", "rs-01"), ("move", "rs-02"), ("ban", ACTIVE_NODE_NOW)}
 
 
 def test_the_first_action_does_not_move_a_service_to_where_it_is(web):
@@ -204,13 +204,13 @@ def test_what_waits_for_a_moment_is_in_force_all_the_time(web):
     action = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "after": "fencing starts",
                                     "for": 5})
     taken = ScheduleGenerator(web, load_profile("power")).footprint(action, 60)
-    assert taken.begin == 0 and taken.overlaps(Taken(500, 501, 502, ()))
+    assert taken.begin_s == 0 and taken.overlaps(Footprint(500, 501, 502, ()))
 
 
 def test_numbers_stay_within_their_limits(web):
     for seed in range(60):
         for action in ScheduleGenerator(web, load_profile("everything")).generate(seed, 60).actions:
-            if SERVES_NOW not in action.parameters.values():
+            if ACTIVE_NODE_NOW not in action.parameters.values():
                 make_fault(action.fault, **action.parameters)
 
 
@@ -236,7 +236,7 @@ def test_what_has_grown_begins_as_its_base_does(web):
     assert len({schedule.key for schedule in grown}) > 4
     for schedule in grown:
         assert schedule.actions[0] == base.actions[0]
-        check(schedule, web, "grown")
+        check_schedule(schedule, web, "grown")
     assert dump_schedule(repertoire.mutate(base, 5)) == dump_schedule(repertoire.mutate(base, 5))
 
 

@@ -10,8 +10,8 @@ import pytest
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text, injection_step
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.schedule import SERVES_NOW, parse_schedule, resolved
-from fenceline.chaos.sentence import Speaker
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, parse_schedule, resolve_roles
+from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
 from fenceline.scenario.roles import roles
@@ -33,7 +33,7 @@ class Echo:
     def __init__(self, topology, service: str, serving: str) -> None:
         self.cluster = SimpleNamespace(
             topology=topology, services=SimpleNamespace(serving=lambda name: serving))
-        self._known = roles(topology, service, topology.preferred_nodes(service)[0]) | {SERVES_NOW: serving}
+        self._known = roles(topology, service, topology.preferred_nodes(service)[0]) | {ACTIVE_NODE_NOW: serving}
         self.faults = self
         self.injected: list = []
 
@@ -48,7 +48,7 @@ class Echo:
 def test_what_is_said_means_what_was_drawn(topology):
     about = load_topology(topology)
     service = next(iter(about.services))
-    speaker = Speaker(about, service)
+    speaker = StepWriter(about, service)
     repertoire = ScheduleGenerator(about, load_profile("everything"))
     own, count = 0, 0
     for seed in range(12):
@@ -57,9 +57,9 @@ def test_what_is_said_means_what_was_drawn(topology):
                 echo = Echo(about, service, serving)
                 sentence = injection_step(action, speaker)
                 step_for(echo, sentence)()
-                wanted = make_fault(action.fault, **resolved(action.fault, action.parameters, echo.node))
+                wanted = make_fault(action.fault, **resolve_roles(action.fault, action.parameters, echo.node))
                 assert [asdict(one) for one in echo.injected] == [asdict(wanted)], sentence
-            own += speaker.says(action) is not None
+            own += speaker.injection_step(action) is not None
             count += 1
     # the few others, an eighth of 500, are said as on the command line; here are some hundred
     assert own > 0.8 * count
@@ -70,7 +70,7 @@ def test_a_feature_says_it_all(web):
                                "changes": {"services": {"web": {"failover_budget": "20s"}}}, "actions": [
         {"fault": "network-cut", "with": {"node": "rs-01", "networks": "heartbeat"}, "at": 2, "for": 10},
         {"fault": "stun", "with": {"node": "rs-02", "seconds": 5}, "at": 4.5},
-        {"fault": "power-off", "with": {"node": SERVES_NOW}, "after": "node rs-02 starts to mount", "delay": 0.2,
+        {"fault": "power-off", "with": {"node": ACTIVE_NODE_NOW}, "after": "node rs-02 starts to mount", "delay": 0.2,
          "for": 5},
         {"fault": "reset", "with": {"node": "rs-01"}, "at": 20, "for": 3}]}, "x")
     assert feature_text(FailingSchedule(schedule, "single mount", "3 of 5 (23 to 88 %)"), web, ["night of 1 May"]) == f'''\
@@ -119,5 +119,5 @@ def test_where_nobody_is_at_home_nodes_are_said_by_name():
     web = about.services["web"]
     loose = about.model_copy(update={"services": {"web": web.model_copy(update={
         "domain": web.domain.model_copy(update={"ordered": False})})}})
-    assert Speaker(about, "web").node("rs-01") == "the active node"
-    assert Speaker(loose, "web").node("rs-01") == "node rs-01"
+    assert StepWriter(about, "web").node("rs-01") == "the active node"
+    assert StepWriter(loose, "web").node("rs-01") == "node rs-01"

@@ -29,8 +29,8 @@ from tests.fakecluster import ROOT
 
 pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
 
-from fenceline.chaos import fleet as fleet_module  # noqa: E402
-from fenceline.chaos.fleet import CLUSTER, Fleet, difference, packed, unpack  # noqa: E402
+from fenceline.chaos.workers import fleet as fleet_module
+from fenceline.chaos.workers.fleet import CLUSTER, Fleet, identity_mismatch, packed, unpack  # noqa: E402
 
 IDENTITY = {"code": "abc", "guest image": "def"}
 #: A worker process without clusters: what `fenceline worker` does, with the fake worker's processes.
@@ -38,7 +38,7 @@ _WORKER = f"""
 import asyncio, sys
 sys.path.insert(0, {str(ROOT)!r})
 from distributed import Worker
-from fenceline.chaos.fleet import CLUSTER, open_here
+from fenceline.chaos.workers.fleet import CLUSTER, open_here
 open_here({{"code": sys.argv[3], "guest image": "def"}},
           (sys.executable, "-m", "tests.chaos.fakeworker", sys.argv[2]), 1)
 async def go():
@@ -114,7 +114,7 @@ def test_no_episode_is_lost_and_none_counted_twice_though_workers_die(scheduler,
 
 def test_the_folder_of_an_episode_is_written_down_for_the_reaper_while_it_is_played(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path))
-    monkeypatch.setitem(fleet_module._HERE, "crew", None)
+    monkeypatch.setitem(fleet_module._WORKER, "crew", None)
     seen = []
 
     def played(order):
@@ -122,7 +122,7 @@ def test_the_folder_of_an_episode_is_written_down_for_the_reaper_while_it_is_pla
         assert [str(order.folder.parent)] == seen and order.folder.parent.is_dir()
         return "{}"
     monkeypatch.setattr(fleet_module, "_played", played)
-    fleet_module.play_here({"number": 1, "topology": "t", "schedule": "", "origin": "", "within": 1.0})
+    fleet_module.run_episode_job({"number": 1, "topology": "t", "schedule": "", "origin": "", "within": 1.0})
     assert not Path(seen[0]).exists() and not list((tmp_path / "journal").iterdir())
 
 
@@ -145,10 +145,10 @@ def test_a_result_that_died_with_its_worker_is_waited_for(scheduler, tmp_path):
     fleet = Fleet(scheduler, IDENTITY)
     future = _LostResult()
     order = Job(1, "web-iscsi", "", tmp_path, "here", 60.0)
-    assert fleet._take(future, order) is None
+    assert fleet._message_for(future, order) is None
     assert future.asked_again == 1
     future.status = "cancelled"
-    assert fleet._take(future, order).has_exited
+    assert fleet._message_for(future, order).has_exited
     fleet.close()
 
 
@@ -185,6 +185,6 @@ def test_a_folder_comes_back_as_it_was_and_nowhere_else(tmp_path):
     ({"code": "abc"}, "its guest image is not known, here it is def"),
     ({"code": "x", "guest image": "def"}, "its code is x, here it is abc")])
 def test_what_a_worker_runs_is_compared(found, why):
-    told = difference(IDENTITY, found)
+    told = identity_mismatch(IDENTITY, found)
     assert (told is None) if why is None else why in told
     assert CLUSTER

@@ -14,8 +14,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from fenceline.chaos import fleet
-from fenceline.chaos.tls import FleetSecurityError, create_certificates, endpoint
+from fenceline.chaos.workers import fleet
+from fenceline.chaos.workers.tls import FleetSecurityError, create_certificates, endpoint
 from fenceline.cli import main
 from fenceline.core.errors import HostError
 from tests.chaos.test_spread import FAILS, PATIENT
@@ -27,9 +27,9 @@ psutil = pytest.importorskip("psutil", reason="pytest-fenceline[fleet] is not in
 
 #: `fenceline` on a host that has no guest image and no kernel.
 _FENCELINE = """
-import sys, fenceline.chaos.worker, fenceline.cli, fenceline.machines.doctor.host_info
+import sys, fenceline.chaos.workers.process, fenceline.cli, fenceline.machines.doctor.host_info
 fenceline.machines.doctor.host_info.HostInfo.image = lambda self: object()
-fenceline.chaos.worker.ensure_driver_kernel = lambda *_: None
+fenceline.chaos.workers.process.ensure_driver_kernel = lambda *_: None
 sys.exit(fenceline.cli.main(sys.argv[1:]))
 """
 
@@ -123,7 +123,7 @@ def test_every_port_of_a_fleet_turns_strangers_away(tls_fleet, tmp_path):
 
 
 def test_a_client_refuses_the_scheduler_of_another_fleet(tls_fleet, tmp_path, monkeypatch):
-    monkeypatch.setattr(fleet, "_ANSWERS_WITHIN", 2)
+    monkeypatch.setattr(fleet, "_SCHEDULER_TIMEOUT_S", 2)
     create_certificates(tmp_path, 1)
     with pytest.raises(HostError, match="certificates from the same"):
         fleet.Fleet(tls_fleet[0], {}, certificates=tmp_path)

@@ -17,8 +17,8 @@ from tests.small_disk import FILLER, SmallDisk, fill, small_disk
 MESSAGE = "the disk is full (No space left on device)"
 #: `fenceline`, with the workers of a campaign replaced by fakes that follow the script in the first argument.
 FAKE_FENCELINE = """
-import sys, fenceline.chaos.worker, fenceline.cli
-fenceline.chaos.worker.worker_command = lambda *_: (sys.executable, "-m", "tests.chaos.fakeworker", sys.argv[1])
+import sys, fenceline.chaos.workers.process, fenceline.cli
+fenceline.chaos.workers.process.worker_command = lambda *_: (sys.executable, "-m", "tests.chaos.fakeworker", sys.argv[1])
 sys.exit(fenceline.cli.main(sys.argv[2:]))
 """
 PLAN = "{topologies: [web-iscsi], profiles: {power: 1}, length: 20s, episodes: 4, guided: false}"

@@ -10,8 +10,8 @@ import sys
 import pytest
 
 from fenceline.chaos.workers.pool import Job
-from fenceline.chaos.fleet import packed
-from fenceline.chaos.hypervisor import Hypervisor
+from fenceline.chaos.workers.fleet import packed
+from fenceline.chaos.workers.ssh import SshWorker
 from tests.chaos.test_spread import FAILS
 from tests.clocks import PATIENCE, eventually
 from tests.fakecluster import ROOT
@@ -22,7 +22,7 @@ _THERE = f"""\
 #!{sys.executable}
 import sys
 sys.path.insert(0, {str(ROOT)!r})
-from fenceline.chaos.hypervisor import serve
+from fenceline.chaos.workers.ssh import serve
 from fenceline.chaos.workers.identity import identity
 assert sys.argv[1:] == ["worker", "-"], sys.argv
 serve({{**identity(), **CHANGES}}, sys.stdin, sys.stdout)
@@ -88,12 +88,12 @@ def test_what_comes_back_and_can_t_be_written_is_told_and_the_next_order_is_take
     answer = json.dumps({"folder": packed(result), "outcome": "played"})
     there.write_text(f"#!/bin/sh\necho '{{}}'\nwhile read order; do echo '{answer}'; done\n")
     there.chmod(0o755)
-    host = Hypervisor(f"qemu+ssh://node7/system?command={there}", {}, lambda line: None)
+    host = SshWorker(f"qemu+ssh://node7/system?command={there}", {}, lambda line: None)
     try:
         told = []
         for number, folder in enumerate((there / "no-folder", tmp_path / "kept")):
-            host.give(0, Job(number, "f.feature", "{}", folder, "pytest", 9))
-            told.append(host.news(PATIENCE))
+            host.submit(0, Job(number, "f.feature", "{}", folder, "pytest", 9))
+            told.append(host.next_message(PATIENCE))
     finally:
         host.close()
     assert told[0].has_exited and told[0].text.startswith("what came back can't be kept: ") and "no-folder" in told[0].text

@@ -77,7 +77,7 @@ def test_a_campaign_keeps_its_results_and_says_that_it_was_interrupted(tmp_path)
 #: `fenceline` with fake clusters. SIGTERM comes while the cluster of a judged episode is taken down.
 _INTERRUPTED_IN_TEARDOWN = CONFTEST.replace("pathlib.Path(__file__).parent", "pathlib.Path.cwd()") + """
 import signal, sys, fenceline.chaos.episode, fenceline.cli
-fenceline.chaos.episode.Player.play = lambda self: None
+fenceline.chaos.episode.ScheduleExecutor.play = lambda self: None
 def down(self):
     signal.raise_signal(signal.SIGTERM)
     (HERE / "down").touch()

@@ -12,7 +12,7 @@ import pytest
 
 from fenceline.chaos.episode import EpisodeRunner
 from fenceline.chaos.history import open_chaos_history
-from fenceline.chaos.play import Player, play_chaos
+from fenceline.chaos.executor import ScheduleExecutor, run_chaos
 from fenceline.chaos.schedule import SCHEDULE, ScheduleError, load_schedule, parse_schedule
 from fenceline.cluster.cluster import ClusterOptions
 from fenceline.core.errors import ClusterError, FaultError
@@ -78,9 +78,9 @@ def answers(stage, node: str) -> None:
 
 
 def test_each_is_done_at_its_time_and_healed_after_its_time(stage, tickle):
-    player = Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.3, "for": 0.2},
+    player = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.3, "for": 0.2},
                                     {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}))
-    player.play()
+    player.run()
     begun = next(event.t_ns for event in stage.run.log.events() if event.kind == "chaos")
     nodes = {event.data["id"]: event.data["targets"][0] for event in stage.run.log.events()
              if event.kind == "fault.begin"}
@@ -94,9 +94,9 @@ def test_each_is_done_at_its_time_and_healed_after_its_time(stage, tickle):
 
 @pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])
 def test_one_without_a_time_stays_for_the_scene_to_settle_with(stage, tickle, heals_all, left):
-    Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1},
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1},
                            {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}, length=0.5),
-           heals_all=heals_all).play()
+           heals_all=heals_all).run()
     assert [active.fault.node for active in stage.cluster.faults.active] == left
 
 
@@ -107,41 +107,41 @@ def test_a_long_healing_is_waited_for_where_its_fault_says_so(stage, tickle, mon
     if is_said:
         monkeypatch.setattr(FAULTS["tickle"], "heals_within", lambda self, cluster: 300.0, raising=False)
     with contextlib.nullcontext() if is_said else pytest.raises(ClusterError, match="did not end"):
-        Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1})).play()
+        ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1})).run()
 
 
 def test_a_moment_is_waited_for(stage, tickle):
     stage.run.log.listeners.append(
         lambda event: event.kind == "fault.confirmed" and event.data["id"] == 1 and stage.run.log.record(
             "bmc", A, "bmc.request", {"action": "off"}))
-    Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
                            {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.1,
-                            "for": 0.1})).play()
+                            "for": 0.1})).run()
     assert [one["targets"] for one in told(stage, "fault.begin")] == [[A], [B]]
     assert told(stage, "anchor")[0]["wanted_s"] == 0.1
 
 
 def test_a_moment_that_never_comes_spoils_nothing(stage, tickle):
-    Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
                            {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "for": 0.1},
-                           length=2.0)).play()
+                           length=2.0)).run()
     assert len(told(stage, "fault.begin")) == 1 and not told(stage, "fault.unconfirmed")
 
 
 def test_whoever_serves_then_is_hit(stage, tickle):
     answers(stage, B)
-    Player(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0.1,
-                            "for": 0.1})).play()
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0.1,
+                            "for": 0.1})).run()
     assert told(stage, "fault.begin")[0]["targets"] == [B]
     assert told(stage, "chaos.hit")[0]["roles"] == {B: "serves"}
 
 
 def test_what_can_not_be_done_is_left_out_and_told(stage, tickle):
     stage.cluster.machines[A].power_off()
-    Player(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0, "for": 0.1},
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0, "for": 0.1},
                            {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
                            {"fault": "hang", "with": {"node": B}, "at": 0, "for": 0.1}),
-           lambda name: "this host has no pause" if name == "hang" else None).play()
+           lambda name: "this host has no pause" if name == "hang" else None).run()
     assert {(one["number"], one["reason"]) for one in told(stage, "chaos.skipped")} == {
         (0, "nobody serves web now"), (1, "rs-01 is not running"), (2, "this host has no pause")}
     assert not told(stage, "fault.begin")
@@ -149,31 +149,31 @@ def test_what_can_not_be_done_is_left_out_and_told(stage, tickle):
 
 def test_a_move_to_where_the_service_is_is_left_out(stage):
     answers(stage, B)
-    Player(stage, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})).play()
+    ScheduleExecutor(stage, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})).run()
     assert [one["reason"] for one in told(stage, "chaos.skipped")] == ["rs-02 serves already"]
 
 
 def test_two_that_want_the_same_the_second_is_left_out(stage, tickle):
-    Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
-                           {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1})).play()
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
+                           {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1})).run()
     assert "has tickle" in told(stage, "chaos.skipped")[0]["reason"]
 
 
 def test_one_without_effect_is_healed_and_told(stage, tickle):
     tickle.add(A)
-    player = Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
-    player.play()
+    player = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
+    player.run()
     assert told(stage, "fault.unconfirmed") and told(stage, "fault.healed") and player.confirmed == 0
 
 
 def test_a_mistake_in_a_fault_breaks_the_run(stage, tickle, monkeypatch):
     monkeypatch.setattr(FAULTS["tickle"], "inject", lambda self, cluster: 1 / 0)
-    Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1})).play()
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1})).run()
     assert "ZeroDivisionError" in told(stage, "broken")[0]["reason"]
 
 
 def test_who_interrupts_it_does_not_wait_for_its_healing(stage, tickle, monkeypatch):
-    player = Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60))
+    player = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60))
 
     def interrupted(*_: Any) -> None:
         stage.run.log.wait_for(lambda event: event.kind == "fault.confirmed", PATIENCE, "a fault")
@@ -181,15 +181,15 @@ def test_who_interrupts_it_does_not_wait_for_its_healing(stage, tickle, monkeypa
     monkeypatch.setattr(player, "_wait", interrupted)
     begun = stage.clock.now()
     with pytest.raises(KeyboardInterrupt):
-        player.play()
+        player.run()
     assert not told(stage, "fault.healed") and stage.clock.now() - begun < 60  # all have ended
 
 
 @pytest.mark.parametrize(("silent", "invalid"), [((), False), ((A,), False), ((A, B), True)])
 def test_it_is_invalid_where_nothing_took_effect(stage, tickle, silent, invalid):
     tickle.update(silent)
-    Player(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
-                           {"fault": "tickle", "with": {"node": B}, "at": 0, "for": 0.1})).play()
+    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
+                           {"fault": "tickle", "with": {"node": B}, "at": 0, "for": 0.1})).run()
     tally = Tally("evidence")
     history = build_history(stage.run.log.events(), stage.cluster.topology)
     _judge_faults(history, tally)
@@ -213,17 +213,17 @@ def test_a_cluster_that_fell_apart_before_any_fault_has_failed_all_the_same():
 
 
 def test_the_sentence_draws_plays_and_leaves_its_schedule(stage, tickle, tmp_path, monkeypatch):
-    monkeypatch.setattr("fenceline.chaos.play.local_environment", lambda driver: None)
-    monkeypatch.setattr("fenceline.chaos.play.unmet_requirements", lambda names, where: [])
+    monkeypatch.setattr("fenceline.chaos.executor.local_environment", lambda driver: None)
+    monkeypatch.setattr("fenceline.chaos.executor.unmet_requirements", lambda names, where: [])
     profile = tmp_path / "mine.yaml"
     profile.write_text("faults: {tickle: 1}\nrest: [100ms, 300ms]\nlasts: [100ms, 200ms]\nanchored: 0\nmoving: 0\n")
-    play_chaos(stage, str(profile), 1.0, 7)
+    run_chaos(stage, str(profile), 1.0, 7)
     drawn = load_schedule(stage.run.folder / SCHEDULE)
     assert drawn.seed == 7 and len(drawn.actions) >= 2
     assert len(told(stage, "chaos.hit")) + len(told(stage, "chaos.skipped")) == len(drawn.actions)
     tickle.update((A, B))
     with pytest.raises(FaultError, match="took effect"):
-        play_chaos(stage, str(profile), 1.0, 8)
+        run_chaos(stage, str(profile), 1.0, 8)
 
 
 def test_an_episode_is_a_run_whose_verdict_says_what_was_proven(tickle, tmp_path, monkeypatch):
@@ -262,10 +262,10 @@ def played_in_a_world(web, folder) -> tuple[list[tuple], float]:
             scene.run.log.listeners.append(
                 lambda event: event.kind == "fault.confirmed" and event.node is None and event.data["id"] == 1
                 and scene.run.log.record("bmc", A, "bmc.request", {"action": "off"}))
-            Player(scene, schedule({"fault": "tickle", "with": {"node": A}, "at": 600, "for": 1200.5},
+            ScheduleExecutor(scene, schedule({"fault": "tickle", "with": {"node": A}, "at": 600, "for": 1200.5},
                                    {"fault": "tickle", "with": {"node": B}, "at": 601, "for": 10},
                                    {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.2,
-                                    "for": 0.3}, length=3600.0)).play()
+                                    "for": 0.3}, length=3600.0)).run()
             return [(event.t_ns, event.kind, event.node, event.data) for event in scene.run.log.events()
                     if event.source in ("fault", "scenario", "bmc")], time.monotonic() - begun
     finally:
@@ -291,9 +291,9 @@ def test_one_that_stays_is_not_over_before_its_length(web, tmp_path, tickle):
         clock, folder = VirtualClock(7), tmp_path / str(stays)
         folder.mkdir()
         with make_cluster(web, folder, EventLog(clock=clock)) as cluster:
-            Player(make_scene(cluster, folder, "web"), schedule(
+            ScheduleExecutor(make_scene(cluster, folder, "web"), schedule(
                 {"fault": "tickle", "with": {"node": A}, "at": 1, "for": 2}, length=60.0).model_copy(
-                    update={"stays": stays})).play()
+                    update={"stays": stays})).run()
             took.append(clock.now())
         clock.end()
     assert took[0] < 10 and took[1] == 60

@@ -7,8 +7,8 @@ from dataclasses import asdict
 
 import pytest
 
-from fenceline.chaos.retold import schedule_of_run
-from fenceline.chaos.schedule import ScheduleError, check, dump_schedule, parse_schedule, topology_of
+from fenceline.chaos.run_to_schedule import schedule_of_run
+from fenceline.chaos.schedule import ScheduleError, check_schedule, dump_schedule, parse_schedule, topology_of
 from fenceline.faults import make_fault
 from fenceline.model.documents import parse_yaml
 from fenceline.model.event import Event
@@ -47,7 +47,7 @@ def test_its_faults_come_and_go_when_they_did(tmp_path):
         ("network-cut", "rs-01", 1.0, 4.0), ("power-off", "rs-02", 7.25, None)]
     assert (schedule.topology, schedule.changes, schedule.seed, schedule.driver, schedule.length) == (
         "web-iscsi", changes, 7, "uml", 20)
-    check(schedule, topology_of(schedule), "it")
+    check_schedule(schedule, topology_of(schedule), "it")
     assert parse_schedule(parse_yaml(dump_schedule(schedule)), "it") == schedule
 
 

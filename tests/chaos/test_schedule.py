@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from fenceline.chaos.schedule import (
-    SERVES_NOW,
+    ACTIVE_NODE_NOW,
     ScheduleError,
-    check,
+    check_schedule,
     dump_schedule,
     load_schedule,
     parse_schedule,
-    resolved,
+    resolve_roles,
     topology_key,
     topology_of,
 )
@@ -34,7 +34,7 @@ def by_hand(tmp_path):
 
 def test_one_that_was_written_by_hand_is_read(by_hand, web):
     assert [action.when for action in by_hand.actions] == ["at 12.3 s", "at 20 s", "200 ms after fencing starts"]
-    check(by_hand, web, "by hand")
+    check_schedule(by_hand, web, "by hand")
 
 
 def test_what_is_written_is_read_back(by_hand, tmp_path):
@@ -77,7 +77,7 @@ def test_what_does_not_fit_the_topology_is_said_all_at_once(web):
         {"fault": "stun", "with": {"node": "rs-01"}, "after": "the moon rises"},
         {"fault": "nfs-hang", "at": 1}]}, "x")
     with pytest.raises(ScheduleError) as error:
-        check(schedule, web, "x.yaml")
+        check_schedule(schedule, web, "x.yaml")
     for place in ("actions.0: no fault 'stunn'; the nearest: stun", "actions.1: no node 'rs-09'",
                   "actions.2: 'the quorum device' is no node here", "actions.3: fault stun: seconds",
                   "actions.4: 'the moon rises' is no moment", "actions.5: the fault nfs-hang can't be injected"):
@@ -96,7 +96,7 @@ def test_a_topology_that_has_changed_since_is_refused(by_hand, web):
 
 def test_only_nodes_are_roles(by_hand):
     given = by_hand.actions[1].parameters
-    assert resolved("network-cut", given, {SERVES_NOW: "rs-02"}.__getitem__) == {
+    assert resolve_roles("network-cut", given, {ACTIVE_NODE_NOW: "rs-02"}.__getitem__) == {
         "node": "rs-02", "networks": "heartbeat"}
 
 

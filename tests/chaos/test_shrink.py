@@ -11,7 +11,7 @@ from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import Schedule, parse_schedule
-from fenceline.chaos.shrink import NotAgain, Rate, Shrinker
+from fenceline.chaos.shrink import NotReproducedError, Rate, Shrinker
 from fenceline.model.verdict import Verdict
 
 PROMISE = "single mount"
@@ -22,7 +22,7 @@ class Fake:
 
     def __init__(self, rule: Callable[[Schedule], bool], rate: float = 1.0, nothing: float = 0.0,
                  promise: str = PROMISE) -> None:
-        self.rule, self.rate, self.nothing, self.promise = rule, rate, nothing, promise
+        self.rule, self.rate, self.nothing, self.invariant = rule, rate, nothing, promise
         self.played: list[Schedule] = []
         self.chance = random.Random(7)
 
@@ -31,7 +31,7 @@ class Fake:
         if self.chance.random() < self.nothing:
             return Outcome(Verdict.INVALID, "nothing was confirmed")
         if self.rule(schedule) and self.chance.random() < self.rate:
-            return Outcome(Verdict.FAIL, self.promise, (self.promise, "one instance"))
+            return Outcome(Verdict.FAIL, self.invariant, (self.invariant, "one instance"))
         return Outcome(Verdict.PASS, "every promise was kept")
 
 
@@ -56,7 +56,7 @@ STEP = {"fault": "clock-step", "with": {"node": "rs-02", "seconds": 77}, "at": 9
 def test_one_of_many_is_found(web):
     fake = Fake(lambda schedule: "power-off" in faults(schedule))
     shrunk = Shrinker(fake).shrink(long_one(web, POWER))
-    assert faults(shrunk.schedule) == ["power-off"] and shrunk.promise == PROMISE
+    assert faults(shrunk.schedule) == ["power-off"] and shrunk.invariant == PROMISE
     assert shrunk.schedule.actions[0].lasts == 2 and shrunk.schedule.actions[0].at == 2
     assert shrunk.before == Rate(5, 5) == shrunk.after
     assert shrunk.runs == len(fake.played) < 30  # where one run takes a minute
@@ -84,7 +84,7 @@ def test_one_that_fails_now_and_then_is_still_found_and_its_rate_is_told(web):
     fake = Fake(lambda schedule: "power-off" in faults(schedule), rate=0.6)
     shrunk = Shrinker(fake, times=10).shrink(long_one(web, POWER))
     assert faults(shrunk.schedule) == ["power-off"]
-    assert 0 < shrunk.before.count < 10 and not shrunk.after.is_lower(shrunk.before)
+    assert 0 < shrunk.before.failures < 10 and not shrunk.after.is_lower(shrunk.before)
     assert "%" in str(shrunk.after)
 
 
@@ -115,7 +115,7 @@ def test_runs_that_say_nothing_are_no_answer(web):
 
 
 def test_one_that_does_not_fail_again_is_told(web):
-    with pytest.raises(NotAgain, match=r"no promise broke in none of 5 runs \(the rate is below 43 %\)") as error:
+    with pytest.raises(NotReproducedError, match=r"no promise broke in none of 5 runs \(the rate is below 43 %\)") as error:
         Shrinker(Fake(lambda schedule: False)).shrink(long_one(web, POWER))
     assert error.value.status == 3
 
@@ -129,7 +129,7 @@ def test_the_bound_on_time_keeps_what_was_found(web):
         runs[0] += 1
         return 9 - runs[0]
     shrunk = Shrinker(fake, left).shrink(whole)
-    assert shrunk.ended and len(fake.played) <= 9
+    assert shrunk.timed_out and len(fake.played) <= 9
     assert "power-off" in faults(shrunk.schedule) and len(shrunk.schedule.actions) < len(whole.actions)
 
 
@@ -148,8 +148,8 @@ def test_a_time_is_anchored_where_a_moment_came_before(web):
 
 def test_the_steps_are_told(web):
     said = []
-    shrunk = Shrinker(Fake(lambda schedule: "power-off" in faults(schedule)), say=said.append).shrink(
+    shrunk = Shrinker(Fake(lambda schedule: "power-off" in faults(schedule)), log_progress=said.append).shrink(
         long_one(web, POWER))
     assert said[0] == "single mount breaks in 5 of 5 (57 to 100 %) runs"
-    assert any(step.kept for step in shrunk.steps) and any(not step.kept for step in shrunk.steps)
-    assert sum("kept" in line for line in said) == sum(step.kept for step in shrunk.steps)
+    assert any(step.kept for step in shrunk.attempts) and any(not step.kept for step in shrunk.attempts)
+    assert sum("kept" in line for line in said) == sum(step.kept for step in shrunk.attempts)

@@ -11,7 +11,7 @@ import pytest
 
 from fenceline.chaos import soak as soak_module
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.soak import EPOCHS, FAILOVER, FILES, LOGS, MEMORY, Soak, look
+from fenceline.chaos.soak import EPOCHS, FAILOVER, FILES, LOGS, MEMORY, Soak, sample_node
 from fenceline.cli.commands.chaos import looked_at
 from fenceline.core.errors import UnreadableOutput
 from fenceline.machines.drivers import is_repeatable
@@ -33,8 +33,8 @@ def test_what_grows_is_told_and_what_does_not_is_not(told, tmp_path):
     for hour in range(24):
         told.answers["rs-01"][1] = 1000 + 20 * hour  # it leaks
         told.answers["rs-02"][1] = 1000 + hour % 2
-        assert found.take(told.cluster, hour, [2.0 + 0.1 * (hour % 3)]) == []
-    lines = dict(line.split(": ", 1) if not line.startswith("rs") else line.rsplit(": ", 1) for line in found.told())
+        assert found.sample(told.cluster, hour, [2.0 + 0.1 * (hour % 3)]) == []
+    lines = dict(line.split(": ", 1) if not line.startswith("rs") else line.rsplit(": ", 1) for line in found.trends())
     assert lines[f"rs-01: {MEMORY}"].startswith("1000 to 1460; GROWS by 20 an hour (n=24, p=")
     for what in (f"rs-02: {MEMORY}", f"rs-01: {FILES}", f"rs-01: {LOGS}", EPOCHS, FAILOVER):
         assert "no trend" in lines[what], what
@@ -47,28 +47,28 @@ def test_a_boot_hides_no_leak(told, tmp_path):
     found = Soak(tmp_path / "soak.csv")
     for hour in range(40):
         told.answers["rs-01"][:2] = [f"b{hour // 5}", 1000 + 20 * (hour % 5)]
-        found.take(told.cluster, hour, [])
-    assert any(line.startswith(f"rs-01: {MEMORY}: ") and "GROWS by 20" in line for line in found.told())
+        found.sample(told.cluster, hour, [])
+    assert any(line.startswith(f"rs-01: {MEMORY}: ") and "GROWS by 20" in line for line in found.trends())
 
 
 def test_few_samples_are_told_to_be_few(told, tmp_path):
     found = Soak(tmp_path / "soak.csv")
-    found.take(told.cluster, 0.0, [])
-    assert all("too few" in line for line in found.told())
+    found.sample(told.cluster, 0.0, [])
+    assert all("too few" in line for line in found.trends())
 
 
 def test_who_answers_nonsense_is_told_and_costs_the_others_nothing(told, tmp_path):
     told.cluster.sessions["rs-01"].answer = lambda command: (0, "no shell")
     with pytest.raises(UnreadableOutput, match="rs-01 was asked"):
-        look(told.cluster, "rs-01")
+        sample_node(told.cluster, "rs-01")
     found = Soak(tmp_path / "soak.csv")
-    problem, = found.take(told.cluster, 0.0, [])
+    problem, = found.sample(told.cluster, 0.0, [])
     assert problem.startswith("rs-01: ") and f"rs-02: {MEMORY}" in found.series
 
 
 def test_the_command_is_understood_by_a_shell_and_sees_its_processes():
     name = Path("/proc/self/comm").read_text().strip()
-    out = subprocess.run(["sh", "-c", f"daemons='{name}'\n{soak_module._LOOK}"], capture_output=True, text=True,
+    out = subprocess.run(["sh", "-c", f"daemons='{name}'\n{soak_module._SAMPLE_SCRIPT}"], capture_output=True, text=True,
                          check=True).stdout.split()
     assert len(out) == 4 and int(out[1]) > 1000 and int(out[2]) >= len(os.listdir("/proc/self/fd")) - 1
 

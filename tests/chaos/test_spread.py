@@ -15,13 +15,13 @@ from tests.scenario.test_plugin import CONFTEST, session
 
 pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
 
-from fenceline.chaos.spread import TOGETHER, texts_of  # noqa: E402
+from fenceline.chaos.workers.remote_scenarios import BATCH_SIZE, files_to_send  # noqa: E402
 
 #: What `fenceline worker` does, on a host that has no guest image.
 _WORKER = """
 import asyncio, sys
 from distributed import Worker
-from fenceline.chaos.fleet import CLUSTER, open_here
+from fenceline.chaos.workers.fleet import CLUSTER, open_here
 from fenceline.chaos.workers.identity import identity
 open_here(identity(), ("false",), 1)
 async def go():
@@ -37,7 +37,7 @@ FEATURE = """
         Given the topology "web-iscsi" is up and "web" is answering
         Examples:
           | number |
-""" + "".join(f"          | {number} |\n" for number in range(TOGETHER))
+""" + "".join(f"          | {number} |\n" for number in range(BATCH_SIZE))
 
 FAILS = """
     Feature: Other
@@ -49,13 +49,13 @@ FAILS = """
         Given the topology "web-iscsi" is up and "web" is answering
 """
 PATIENT = """
-import fenceline.chaos.fleet
-fenceline.chaos.fleet._ANSWERS_WITHIN = 300
+import fenceline.chaos.workers.fleet
+fenceline.chaos.workers.fleet._SCHEDULER_TIMEOUT_S = 300
 """
 #: No scheduler is there: nobody need wait for its answer as long as for one that is.
 IMPATIENT = """
-import fenceline.chaos.fleet
-fenceline.chaos.fleet._ANSWERS_WITHIN = 0.5
+import fenceline.chaos.workers.fleet
+fenceline.chaos.workers.fleet._SCHEDULER_TIMEOUT_S = 0.5
 """
 
 
@@ -82,10 +82,10 @@ def test_scenarios_run_elsewhere_and_are_reported_here(tmp_path, scheduler, work
     done = session(tmp_path, FEATURE, FAILS, options=(
         "--fenceline-scheduler", scheduler, "--fenceline-seed=7", f"--alluredir={tmp_path / 'allure'}"),
                    conftest=CONFTEST + PATIENT)
-    assert done.code == 1 and f"1 failed, {TOGETHER + 1} passed, 1 skipped" in done.output, done.output
+    assert done.code == 1 and f"1 failed, {BATCH_SIZE + 1} passed, 1 skipped" in done.output, done.output
     assert "single mount: as the tag says" in done.output, done.output
     runs = list((tmp_path / "runs").iterdir())
-    assert len(runs) == TOGETHER + 1 and all((run / "verdict.json").is_file() for run in runs)
+    assert len(runs) == BATCH_SIZE + 1 and all((run / "verdict.json").is_file() for run in runs)
     assert (tmp_path / "history.sqlite").is_file() and list((tmp_path / "allure").glob("*-result.json"))
 
 
@@ -105,4 +105,4 @@ def test_a_worker_gets_the_texts_of_the_project_and_nothing_else(tmp_path):
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text("")
     (tmp_path / "large.xml").write_bytes(bytes(2**20 + 1))
-    assert sorted(texts_of(tmp_path)) == [Path("conftest.py"), Path("features/a.feature"), Path("topologies/b.yaml")]
+    assert sorted(files_to_send(tmp_path)) == [Path("conftest.py"), Path("features/a.feature"), Path("topologies/b.yaml")]

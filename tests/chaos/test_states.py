@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.chaos.states import Course, State, course_key, followed
+from fenceline.chaos.states import StateTracker, State, sequence_key, track_states
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
@@ -16,7 +16,7 @@ class Log:
     """A log of web-iscsi in which all is well; times in s."""
 
     def __init__(self, topology) -> None:
-        self.course, self.events, self.now = Course(topology), [], 0.0
+        self.course, self.events, self.now = StateTracker(topology), [], 0.0
         for node in (A, B):
             self.at(0, node, "agent.start", source="guest").at(0, node, "quorum", quorate=True, members=[A, B])
         self.holds(A).serves(A).at(0, None, "ready").after(5).serves(A)
@@ -29,7 +29,7 @@ class Log:
         self.now += seconds
         event = Event(round(self.now * SECOND), source, node, kind, data)
         self.events.append(event)
-        self.course.take(event)
+        self.course.add_event(event)
         return self
 
     def holds(self, node: str, *, mount=True, address=True, port=True) -> Log:
@@ -87,11 +87,11 @@ def test_the_fencing_of_a_node_that_was_off_ends_with_the_answer(log):
 
 def test_the_part_of_the_group_that_comes_next_is_told(log):
     log.at(0, A, "power.off", why="fence").at(0, B, "quorum", quorate=True, members=[B]).silent()
-    assert log.course.doing == "taking over: filesystem"
+    assert log.course.activity == "taking over: filesystem"
     log.holds(B, address=False, port=False).silent()
-    assert log.course.doing == "taking over: vip"
+    assert log.course.activity == "taking over: vip"
     log.holds(B, port=False).silent()
-    assert log.course.doing == "taking over: daemon"
+    assert log.course.activity == "taking over: daemon"
     log.holds(B).after(1).serves(B)
     assert log.course.role(B) == "serves" and log.state is State.DEGRADED
 
@@ -99,12 +99,12 @@ def test_the_part_of_the_group_that_comes_next_is_told(log):
 def test_what_comes_home_to_a_whole_cluster_fails_back(log):
     log.holds(A, mount=False, address=False, port=False).holds(B).serves(B).after(1)
     log.holds(B, mount=False, address=False, port=False).holds(A, address=False, port=False).silent()
-    assert log.course.doing == "failing back: vip"
+    assert log.course.activity == "failing back: vip"
 
 
 def test_what_stops_at_home_does_not_fail_back(log):
     log.holds(A, port=False).silent()
-    assert log.course.doing == "taking over: daemon"
+    assert log.course.activity == "taking over: daemon"
 
 
 def test_what_runs_nowhere_in_a_cluster_that_misses_nobody_is_stopped(log):
@@ -124,10 +124,10 @@ def test_a_machine_that_is_off_has_no_quorum_to_miss(log):
 
 
 def test_a_replica_that_is_behind_is_resynced():
-    course = Course(load_topology("ledger-drbd"))
-    course.take(Event(10 * SECOND, "guest", "rs-02", "drbd.disk", {"resource": "r0", "disk": "Inconsistent"}))
+    course = StateTracker(load_topology("ledger-drbd"))
+    course.add_event(Event(10 * SECOND, "guest", "rs-02", "drbd.disk", {"resource": "r0", "disk": "Inconsistent"}))
     assert course.state is State.RESYNCING
-    course.take(Event(11 * SECOND, "guest", "rs-02", "drbd.disk", {"resource": "r0", "disk": "UpToDate"}))
+    course.add_event(Event(11 * SECOND, "guest", "rs-02", "drbd.disk", {"resource": "r0", "disk": "UpToDate"}))
     assert course.state is State.STEADY
 
 
@@ -146,31 +146,31 @@ def test_nobody_serves_when_the_last_answer_is_old(log):
 def test_the_course_is_the_same_live_and_from_the_file(log):
     log.at(0, A, "power.off", why="power_off").at(1, B, "quorum", quorate=True, members=[B]).silent()
     log.at(0.1, A, "bmc.request", action="off").at(0.4, A, "power.off", why="fence").holds(B).after(2).serves(B)
-    assert followed(log.events, log.course.topology).seen == log.course.seen
+    assert track_states(log.events, log.course.topology).states == log.course.seen
     assert log.course.seen[:2] == ["forming", "steady"] and log.course.seen[-1] == "degraded"
 
 
 def test_a_course_is_told_by_its_states_and_not_by_how_often_a_membership_formed():
-    assert course_key(["steady", "detecting", "forming", "fencing", "degraded"]) == course_key(
+    assert sequence_key(["steady", "detecting", "forming", "fencing", "degraded"]) == sequence_key(
         ["steady", "detecting", "fencing", "forming", "degraded"])
-    assert course_key(["steady", "fencing"]) != course_key(["steady", "taking over: vip", "fencing"])
+    assert sequence_key(["steady", "fencing"]) != sequence_key(["steady", "taking over: vip", "fencing"])
 
 
 def test_behind_a_director_it_serves_who_has_the_address():
     """Seen: chaos took the web server that answered for the node that serves, and killed keepalived there."""
-    course = Course(load_topology("haproxy-keepalived"))
+    course = StateTracker(load_topology("haproxy-keepalived"))
     vip = str(course.topology.services["web"].vip.address)
     for node in ("lb1", "lb2"):
-        course.take(Event(1, "guest", node, "address", {"ip": vip, "present": node == "lb2"}))
-    course.take(Event(2, "client", "www2", "reply", {"service": "web", "ok": True, "from": "www2"}))
-    assert course.serving("web") == "lb2" and course.role("www2") == "real server"
+        course.add_event(Event(1, "guest", node, "address", {"ip": vip, "present": node == "lb2"}))
+    course.add_event(Event(2, "client", "www2", "reply", {"service": "web", "ok": True, "from": "www2"}))
+    assert course.active_node("web") == "lb2" and course.role("www2") == "real server"
 
 
 def test_directors_that_know_nothing_of_each_other_miss_nobody():
-    course = Course(load_topology("haproxy-keepalived"))
+    course = StateTracker(load_topology("haproxy-keepalived"))
     for node in ("lb1", "lb2"):
-        course.take(Event(1, "guest", node, "quorum", {"quorate": True, "members": [node]}))
-    course.take(Event(5 * SECOND, "guest", "lb1", "tick", {}))
+        course.add_event(Event(1, "guest", node, "quorum", {"quorate": True, "members": [node]}))
+    course.add_event(Event(5 * SECOND, "guest", "lb1", "tick", {}))
     assert course.state is State.STEADY
-    course.take(Event(6 * SECOND, "machine", "lb2", "power.off", {"why": "power_off"}))
+    course.add_event(Event(6 * SECOND, "machine", "lb2", "power.off", {"why": "power_off"}))
     assert course.state is State.DEGRADED

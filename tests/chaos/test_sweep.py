@@ -24,7 +24,7 @@ from fenceline.chaos.sweep import (
     coverage,
     features_of,
     points,
-    second,
+    second_action,
     variants,
 )
 from fenceline.cli import main
@@ -55,14 +55,14 @@ def course():
 
 
 def test_the_points_are_the_events_of_the_course_each_moment_once():
-    assert [(point.number, point.what) for point in points(course(), None, None)] == [
+    assert [(point.number, point.description) for point in points(course(), None, None)] == [
         (4, "fault.injected"), (6, "quorum rs-02"), (7, "bmc.request rs-01"), (8, "power.off rs-01"),
         (9, "write rs-02"), (11, "mount rs-02"), (13, "write rs-02")]
 
 
 def test_from_one_moment_to_another():
     found = points(course(), "fencing starts", "node rs-02 has mounted")
-    assert [point.at for point in found] == pytest.approx([7, 7.2, 8, 8.2])
+    assert [point.at_s for point in found] == pytest.approx([7, 7.2, 8, 8.2])
 
 
 def test_moments_that_do_not_come_or_do_not_exist():
@@ -87,7 +87,7 @@ def test_each_is_each_member():
 
 def test_another_sweep_has_another_key_and_more_time_has_not():
     assert replace(PLAN, time=9.0, episodes=7).key == PLAN.key
-    assert len({PLAN.key, replace(PLAN, second="stun").key, replace(PLAN, most=3).key,
+    assert len({PLAN.key, replace(PLAN, second_fault="stun").key, replace(PLAN, most=3).key,
                 replace(PLAN, base=BASE.model_copy(update={"seed": 5})).key}) == 4
 
 
@@ -104,7 +104,7 @@ def test_what_is_played_of_a_base_run(base):
     found, cases = cases_of(replace(PLAN, most=5), base, topology)
     assert len(found) == 7 and [(point.number, node["node"]) for point, node in cases] == [
         (4, "rs-01"), (4, "rs-02"), (13, "rs-01"), (13, "rs-02")]
-    action = second(PLAN, *cases[0])
+    action = second_action(PLAN, *cases[0])
     assert action.at == 5.000001 and action.parameters == {"node": "rs-01"}
     log = Path(base.folder) / "events.jsonl"
     log.write_text("".join(event.to_json() + "\n" for event in course() if event.kind.startswith("chaos")))
@@ -169,7 +169,7 @@ def test_of_one_that_was_interrupted_in_its_first_run_nothing_is_left(tmp_path, 
         raise KeyboardInterrupt
     monkeypatch.setattr(WorkerPool, "news", interrupted)
     monkeypatch.setattr("fenceline.cli.commands.sweep.end_as_by_ctrl_c", lambda: None)
-    monkeypatch.setattr("fenceline.chaos.worker.worker_command", lambda *_: (
+    monkeypatch.setattr("fenceline.chaos.workers.process.worker_command", lambda *_: (
         sys.executable, "-m", "tests.chaos.fakeworker", str(tmp_path / "script.json")))
     (tmp_path / "script.json").write_text('{"0": "hang"}')
     (tmp_path / "base.yaml").write_text(dump_schedule(BASE))
@@ -190,7 +190,7 @@ def test_a_worker_that_is_told_to_end_while_it_begins_does_so_in_silence():
     code = ("import sys, fenceline.chaos.local_runner as stage\n"
             "def on_stage(*_, **__): raise KeyboardInterrupt\n"
             "stage.on_stage = on_stage\n"
-            "from fenceline.chaos.worker import main\n"
+            "from fenceline.chaos.workers.process import main\n"
             "sys.exit(main(['virtual', 'history']))")
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (130, "")

@@ -15,15 +15,15 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.chaos import archive
-from fenceline.chaos.archive import BadArchiveError, packed, unpack
+from fenceline.chaos.workers import archive
+from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.workers.pool import Job
-from fenceline.chaos.fleet import CLUSTER, Fleet
+from fenceline.chaos.workers.fleet import CLUSTER, Fleet
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
-from fenceline.chaos.spread import pack_project
-from fenceline.chaos.worker_answer import receive
+from fenceline.chaos.workers.remote_scenarios import pack_project
+from fenceline.chaos.workers.answer import receive
 from fenceline.cli.commands.nightly import write_night
 from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg
@@ -128,13 +128,13 @@ def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports
     answers = [{"outcome": outcome(), "folder": archive_of(file("../marker"))}, {"outcome": outcome(), "folder": "?"},
                {"outcome": "[", "folder": good}, None, {"outcome": 1, "folder": good},
                {"outcome": outcome(reason="<b>\x1b[2J"), "folder": good}]
-    monkeypatch.setattr("fenceline.chaos.fleet._HERE", {"identity": {}})
+    monkeypatch.setattr("fenceline.chaos.workers.fleet._WORKER", {"identity": {}})
     night, lines = tmp_path / "night", []
     ledger = CampaignStore(night, PLAN)
     with distributed.LocalCluster(n_workers=1, processes=False, protocol="tcp", host="127.0.0.1",
                                   resources={CLUSTER: 1}, dashboard_address="127.0.0.1:0",
                                   local_directory=tmp_path / "dask") as cluster:
-        fleet = Fleet(cluster.scheduler_address, {}, play=lambda order: answers[order["number"]])
+        fleet = Fleet(cluster.scheduler_address, {}, run_job=lambda order: answers[order["number"]])
         outcomes = Campaign(night, PLAN, ledger, fleet, repertoire, log_progress=lines.append).run()
     assert [one.verdict for one in outcomes] == [Verdict.BROKEN] * 5 + [Verdict.PASS]
     write_night(night, ledger, tmp_path / "history.sqlite", 1, {})

@@ -109,7 +109,7 @@ class Night(Log):
         """It is fenced, and comes back."""
         return self.bmc(t, node).cut(t + 0.05, node, "fence").boots(t + 0.2, node)
 
-    def over(self, whole: float, end: float | None = None) -> Night:
+    def recovered_s(self, whole: float, end: float | None = None) -> Night:
         """The cluster is found ``whole``, and the log ends a little later."""
         end = end or whole + 10
         self.add(whole - 5, "scenario", None, "healing", faults=[])

@@ -124,5 +124,5 @@ def heartbeat(back: bool) -> Night:
         10, "hang", node=REMOTE).is_overdue(10, REMOTE), 300, {"lost member is fenced"}),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_night(what: str, build: Callable[[], Night], whole: float, broken: set[str]):
-    log = build().over(whole, whole + 60 if broken == {"failback"} else None)
+    log = build().recovered_s(whole, whole + 60 if broken == {"failback"} else None)
     assert log.broken() == broken

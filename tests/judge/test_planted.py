@@ -78,4 +78,4 @@ def test_what_is_planted_is_found(plant):
     answers = [answer for scene in scenes() for answer in tried(scene, plant, Random(plant.name), 3)]
     assert bool(answers) is (plant.name not in ELSEWHERE)
     for answer in answers:
-        assert answer.verdict is not Verdict.PASS, f"from {answer.scene.begin_ns} to {answer.scene.end_ns}"
+        assert answer.verdict is not Verdict.PASS, f"from {answer.context.begin_ns} to {answer.context.end_ns}"

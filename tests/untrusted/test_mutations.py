@@ -22,7 +22,7 @@ import yaml
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.profile import load_profile
-from fenceline.chaos.schedule import check, dump_schedule, topology_of
+from fenceline.chaos.schedule import check_schedule, dump_schedule, topology_of
 from fenceline.cli.commands.chaos import schedule_in
 from fenceline.cluster.access import write_access
 from fenceline.cluster.builder import Plan, Secrets
@@ -232,7 +232,7 @@ def use_topology(file, output):
 def use_schedule(file, output):
     schedule = schedule_in(str(file))
     topology = topology_of(schedule)
-    check(schedule, topology, str(file))
+    check_schedule(schedule, topology, str(file))
     Run.new_folder(output, f"{schedule.profile} {topology.name}")
     steps = feature_text(FailingSchedule(schedule, "single mount", "1 of 1"), topology)
     assert not [line for line in steps.splitlines() if line.strip().startswith("!")]

@@ -13,14 +13,14 @@ from pathlib import Path
 from fenceline.chaos.workers.pool import WorkerPool, WorkerMessage, Job
 from fenceline.chaos.disk_limit import enforce_limit, trim
 from fenceline.chaos.generation.generator import ScheduleGenerator
-from fenceline.chaos.fleet import Fleet
+from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
-from fenceline.chaos.worker import OUTCOME, keep
-from fenceline.chaos.worker_answer import redraw_page
+from fenceline.chaos.workers.process import OUTCOME, save_outcome
+from fenceline.chaos.workers.answer import redraw_page
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import (
     DiskFullError,
@@ -136,7 +136,7 @@ class Campaign:
         if was_busy:
             self.reap()  # a worker may have been killed, or interrupted between two steps
         for number, outcome in finished.items():
-            keep(self._episode_folder(number), outcome)  # The next session finds it there if the store has no space.
+            save_outcome(self._episode_folder(number), outcome)  # The next session finds it there if the store has no space.
         for number, outcome in finished.items():
             self.store.end(number, outcome, outcome.seconds)
         self._save_elapsed_time()

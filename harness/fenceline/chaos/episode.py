@@ -12,9 +12,9 @@ from pathlib import Path
 
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
-from fenceline.chaos.play import Player
-from fenceline.chaos.schedule import SCHEDULE, Schedule, check, dump_schedule, service_of, topology_of
-from fenceline.chaos.states import followed
+from fenceline.chaos.executor import ScheduleExecutor
+from fenceline.chaos.schedule import SCHEDULE, Schedule, check_schedule, dump_schedule, service_of, topology_of
+from fenceline.chaos.states import track_states
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, reports_full_disk, require_space
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
@@ -65,7 +65,7 @@ class EpisodeRunner:
 
     def _run(self, schedule: Schedule, origin: str) -> Outcome:
         topology = topology_of(schedule, self.topologies)
-        check(schedule, topology, origin)
+        check_schedule(schedule, topology, origin)
         title = title_of(schedule)
         folder = Run.new_folder(self.base, f"{title} on {topology.name} seed {schedule.seed}")
         (folder / SCHEDULE).write_text(dump_schedule(schedule))
@@ -74,7 +74,7 @@ class EpisodeRunner:
         error: BaseException | None = None
         try:
             context.bring_up(schedule.topology, service_of(topology, schedule.service), schedule.changes)
-            Player(context, schedule, self.unsupported_reason).play()
+            ScheduleExecutor(context, schedule, self.unsupported_reason).run()
         except FencelineError as problem:
             error = problem
         except BaseException as problem:
@@ -146,7 +146,7 @@ def _situation_at_violation(judgement: Judgement, events: list[Event], topology:
                   if result.verdict is Verdict.FAIL and result.at_ns is not None), None)
     if violation is None:
         return "", ()
-    tracker = followed((event for event in events if event.t_ns <= violation.at_ns), topology)
+    tracker = track_states((event for event in events if event.t_ns <= violation.at_ns), topology)
     records = fault_records(build_history(events, topology))
     return str(tracker.state), tuple(sorted({
         record.name for record in records

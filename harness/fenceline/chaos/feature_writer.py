@@ -9,8 +9,8 @@ from dataclasses import dataclass
 
 import yaml
 
-from fenceline.chaos.schedule import Action, Schedule, resolved, service_of
-from fenceline.chaos.sentence import Speaker
+from fenceline.chaos.schedule import Action, Schedule, resolve_roles, service_of
+from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import FAULTS, duration_of, make_fault
 from fenceline.faults.claims import OneShot
 from fenceline.judge.registry import INVARIANTS
@@ -37,7 +37,7 @@ def feature_text(failure: FailingSchedule, topology: Topology, notes: Iterable[s
     """Return the text of the feature file. ``notes`` become comments at its top."""
     schedule = failure.schedule
     service = service_of(topology, schedule.service)
-    writer = Speaker(topology, service)
+    writer = StepWriter(topology, service)
     lines = [f"# {line}" for note in (*notes, f"fails in {failure.rate} runs; schedule {schedule.key}")
              for line in note.splitlines()]
     lines += [f"Feature: Found by chaos on {topology.name}", "",
@@ -55,7 +55,7 @@ def feature_text(failure: FailingSchedule, topology: Topology, notes: Iterable[s
     return "\n".join(lines) + "\n"
 
 
-def _title(schedule: Schedule, writer: Speaker, invariant: str) -> str:
+def _title(schedule: Schedule, writer: StepWriter, invariant: str) -> str:
     fault_names = " and ".join(dict.fromkeys(action.fault for action in schedule.actions))
     return f"{fault_names}: {invariant} is violated"
 
@@ -66,9 +66,9 @@ def _then_step(invariant: str) -> str:
     return definition.step_text if definition is not None and definition.step_text else "the cluster is whole again within 300 seconds"
 
 
-def injection_step(action: Action, writer: Speaker) -> str:
+def injection_step(action: Action, writer: StepWriter) -> str:
     """Return the ``When`` step that injects ``action``."""
-    step = writer.says(action)
+    step = writer.injection_step(action)
     if step is not None:
         return step
     parameters = " ".join(shlex.quote(f"{name}={_parameter_text(value)}") for name, value in action.parameters.items())
@@ -87,7 +87,7 @@ def _needs_healing_step(action: Action) -> bool:
     return action.lasts is not None and not issubclass(cls, OneShot)
 
 
-def _when_steps(schedule: Schedule, writer: Speaker) -> Iterator[str]:
+def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
     # An anchored step must be armed before its moment comes.
     for action in schedule.actions:
         if action.after is None:
@@ -95,7 +95,7 @@ def _when_steps(schedule: Schedule, writer: Speaker) -> Iterator[str]:
         yield f"{round(action.delay * 1000)} ms after {_moment_text(action.after, writer)}: {injection_step(action, writer)}"
         if _needs_healing_step(action):
             delay_ms = round((action.delay + action.lasts) * 1000)
-            yield f"{delay_ms} ms after {_moment_text(action.after, writer)}: {writer.heals(action)}"
+            yield f"{delay_ms} ms after {_moment_text(action.after, writer)}: {writer.healing_step(action)}"
     timed: list[tuple[float, int, str]] = []
     end_s = 0.0
     for number, action in enumerate(schedule.actions):
@@ -103,7 +103,7 @@ def _when_steps(schedule: Schedule, writer: Speaker) -> Iterator[str]:
             continue
         timed.append((action.at, number, injection_step(action, writer)))
         if _needs_healing_step(action):
-            timed.append((action.at + action.lasts, number, writer.heals(action)))
+            timed.append((action.at + action.lasts, number, writer.healing_step(action)))
         end_s = max(end_s, action.at + (action.lasts or _own_duration_s(action)))
     now_s = 0.0
     for at_s, _, step in sorted(timed):
@@ -121,11 +121,11 @@ def _when_steps(schedule: Schedule, writer: Speaker) -> Iterator[str]:
 def _own_duration_s(action: Action) -> float:
     """Return the duration of a fault that ends by itself, or 0 for any other fault."""
     # The duration does not depend on the node.
-    named = resolved(action.fault, action.parameters, lambda text: text.replace(" ", "-"))
+    named = resolve_roles(action.fault, action.parameters, lambda text: text.replace(" ", "-"))
     return duration_of(make_fault(action.fault, **named)) or 0.0
 
 
-def _moment_text(text: str, writer: Speaker) -> str:
+def _moment_text(text: str, writer: StepWriter) -> str:
     """Return the text of a moment, with the node's name replaced by its role."""
     first, _, rest = text.partition(" ")
     if first != "node":

@@ -13,7 +13,7 @@ import yaml
 from fenceline.chaos.generation.generator import Hit
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, parse_schedule
-from fenceline.chaos.states import course_key
+from fenceline.chaos.states import sequence_key
 from fenceline.model.documents import parse_yaml
 from fenceline.report import history
 
@@ -57,7 +57,7 @@ class ChaosHistory:
                              [(inserted.lastrowid, *hit) for hit in outcome.hits])
         if not outcome.course:
             return False
-        key = course_key(outcome.course)
+        key = sequence_key(outcome.course)
         was_known = self._db.execute("UPDATE chaos_course SET seen = seen + 1 WHERE topology = ? AND course = ?",
                                  (schedule.topology, key)).rowcount
         if not was_known:

@@ -1,8 +1,8 @@
-"""A profile: what may be drawn. YAML files; the shipped ones are in ``profiles/`` beside this module.
+"""A profile says which faults are generated. It is a YAML file; the shipped ones are in ``chaos/profiles``.
 
 ::
 
-    description: the networks lose, delay and cut; services must go on throughout
+    description: packet loss, delays and cuts that the services must survive
     ground: survivable
     families: {network: 3, "network service": 1}
     faults: {dns-gone: 0}
@@ -30,117 +30,119 @@ from fenceline.model.strict import Strict
 from fenceline.model.units import Duration
 
 SHIPPED = Path(__file__).parent / "profiles"
-#: The folder of a project's own ones.
+#: The folder of a project's own profiles.
 PROFILES = "profiles"
 Weight = float
 
 
 class ProfileError(FencelineError):
-    """No such profile, or one that can't be used; the text has its file and, a line each, the path to every bad
-    field."""
+    """A profile is missing or invalid. The message names the file and each bad field."""
 
     status = 2
 
 
 def family(name: str) -> str:
-    """The family of the fault ``name``: the first words of its title in docs/faults.md, "network"."""
+    """Return the family of the fault ``name``, such as "network": the start of its heading in the fault reference."""
     return family_of(FAULTS[name])[0].partition(",")[0].lower()
 
 
 def families() -> list[str]:
-    """Every family that there is."""
+    """Return the names of all fault families."""
     return sorted({family(name) for name in FAULTS})
 
 
 class Profile(Strict):
-    """What may be drawn, and how dense.
+    """Which faults are generated, and how densely.
 
-    ``ground`` says how much may be taken away at once: ``survivable`` (by the faults' own costs some part of the
-    cluster can always run every service, so that it is demanded throughout), ``any`` (whatever comes: safety is
-    demanded throughout, the services where the costs leave enough, and all of it after the healing), or ``maintenance``
-    (administration is kept survivable by itself, and what else is drawn is thrown in, one at a time).
+    ``ground`` is the mode, which limits the combined impact of the faults:
+
+    - ``survivable``: some part of the cluster can always run every service.
+    - ``any``: no limit. Services are required only while enough of the cluster is left.
+    - ``maintenance``: the administrative actions alone are survivable, and one other fault at a time is added.
     """
 
     description: str = ""
     ground: Literal["survivable", "any", "maintenance"] = "survivable"
-    families: dict[str, Weight] = Field(default_factory=dict, description="weights; shared out among their faults")
-    faults: dict[str, Weight] = Field(default_factory=dict, description="single faults' own weights; 0 leaves one out")
-    at_once: int = Field(2, ge=1, le=8, description="so many are in force together, at most")
-    lasts: tuple[Duration, Duration] = Field((2.0, 30.0), description="s that one is in force")
-    rest: tuple[Duration, Duration] = Field((4.0, 20.0), description="s from the beginning of one to that of the next")
-    anchored: float = Field(0.25, ge=0, le=1, description="so many of them (share) wait for a moment of the failover")
-    staying: float = Field(0.0, ge=0, le=1, description="so many (share) are not healed before the episode has settled")
-    moving: float = Field(0.3, ge=0, le=1, description="so many (share) hit the node that serves then")
+    families: dict[str, Weight] = Field(default_factory=dict, description="weights of fault families, divided among their faults")
+    faults: dict[str, Weight] = Field(default_factory=dict, description="weights of single faults; 0 excludes one")
+    at_once: int = Field(2, ge=1, le=8, description="the maximum number of active faults")
+    lasts: tuple[Duration, Duration] = Field((2.0, 30.0), description="the range of a fault's duration, in seconds")
+    rest: tuple[Duration, Duration] = Field((4.0, 20.0), description="the range of the time from one injection to the next, in seconds")
+    anchored: float = Field(0.25, ge=0, le=1, description="the share of actions that wait for a moment of a failover")
+    staying: float = Field(0.0, ge=0, le=1, description="the share of faults that stay active until the episode ends")
+    moving: float = Field(0.3, ge=0, le=1, description="the share of faults that hit whichever node is active then")
 
     @field_validator("families")
     @classmethod
-    def _families_there_are(cls, found: dict[str, Weight]) -> dict[str, Weight]:
-        _known(found, families(), "family")
-        return found
+    def _check_families(cls, weights: dict[str, Weight]) -> dict[str, Weight]:
+        _check_weights(weights, families(), "family")
+        return weights
 
     @field_validator("faults")
     @classmethod
-    def _faults_there_are(cls, found: dict[str, Weight]) -> dict[str, Weight]:
-        _known(found, list(FAULTS), "fault")
-        return found
+    def _check_faults(cls, weights: dict[str, Weight]) -> dict[str, Weight]:
+        _check_weights(weights, list(FAULTS), "fault")
+        return weights
 
     @field_validator("lasts", "rest")
     @classmethod
-    def _in_order(cls, found: tuple[float, float]) -> tuple[float, float]:
-        if not 0 < found[0] <= found[1] <= 3600:
-            raise ValueError("write the least and the most, above 0 and up to 1h: [2s, 30s]")
-        return found
+    def _check_range(cls, limits: tuple[float, float]) -> tuple[float, float]:
+        if not 0 < limits[0] <= limits[1] <= 3600:
+            raise ValueError("give a minimum and a maximum, above 0 and up to 1h, such as [2s, 30s]")
+        return limits
 
     @model_validator(mode="after")
-    def _draws_something(self) -> Profile:
+    def _check_not_empty(self) -> Profile:
         if not self.weights():
-            raise ValueError("nothing may be drawn: give `families` or `faults` a weight above 0")
+            raise ValueError("the profile selects no fault: give `families` or `faults` a weight above 0")
         return self
 
     def weights(self) -> dict[str, float]:
-        """The faults that may be drawn, each with its weight, by name; a defect only where it is named itself."""
-        shares: dict[str, list[str]] = {}
+        """Return the positive weights of the faults, by name. A fault that no cluster can survive counts only if
+        ``faults`` names it.
+        """
+        faults_by_family: dict[str, list[str]] = {}
         for name in FAULTS:
             if chaos_samples(FAULTS[name]):
-                shares.setdefault(family(name), []).append(name)
-        found = {name: self.families.get(title, 0) / len(names) for title, names in shares.items() for name in names}
-        found |= self.faults
-        return {name: found[name] for name in sorted(found) if found[name] > 0}
+                faults_by_family.setdefault(family(name), []).append(name)
+        weights = {name: self.families.get(family_name, 0) / len(names) for family_name, names in faults_by_family.items() for name in names}
+        weights |= self.faults
+        return {name: weights[name] for name in sorted(weights) if weights[name] > 0}
 
     @property
     def key(self) -> str:
-        """By which one sees that a profile has changed."""
+        """A hash of the profile."""
         return hashlib.sha256(self.model_dump_json().encode()).hexdigest()[:12]
 
 
-def _known(found: dict[str, Weight], there: list[str], what: str) -> None:
-    for name, weight in found.items():
-        if name not in there:
-            near = difflib.get_close_matches(name, there, 3, 0.5)
-            raise ValueError(f"no {what} {name!r}; {'the nearest' if near else 'there are'}: "
-                             f"{', '.join(near or there)}")
+def _check_weights(weights: dict[str, Weight], known_names: list[str], noun: str) -> None:
+    for name, weight in weights.items():
+        if name not in known_names:
+            similar = difflib.get_close_matches(name, known_names, 3, 0.5)
+            raise ValueError(f"no {noun} {name!r}; {'the nearest' if similar else 'there are'}: "
+                             f"{', '.join(similar or known_names)}")
         if not 0 <= weight < 1e6:
             raise ValueError(f"{name}: a weight is 0 or more, not {weight:g}")
 
 
-def known_profiles(own: Sequence[Path] = ()) -> dict[str, Path]:
-    """Every profile that has a name: those in the project's ``own`` folders, and the shipped ones."""
-    return {path.stem: path for folder in (SHIPPED, *reversed(own)) for path in sorted(folder.glob("*.yaml"))}
+def known_profiles(project_folders: Sequence[Path] = ()) -> dict[str, Path]:
+    """Return the profile files by name. Those in ``project_folders`` override the shipped ones."""
+    return {path.stem: path for folder in (SHIPPED, *reversed(project_folders)) for path in sorted(folder.glob("*.yaml"))}
 
 
-def load_profile(name: str, own: Sequence[Path] = ()) -> Profile:
-    """The profile ``name``: a YAML file, or one of those that have a name.
+def load_profile(name: str, project_folders: Sequence[Path] = ()) -> Profile:
+    """Load a profile by its name, or from the YAML file ``name``.
 
     Raises:
-        ProfileError: there is none, or it is not one.
+        ProfileError: If it does not exist or is invalid.
     """
     path = Path(name)
     if path.suffix not in (".yaml", ".yml") or not path.is_file():
-        known = known_profiles(own)
+        known = known_profiles(project_folders)
         if name not in known:
-            near = difflib.get_close_matches(name, list(known), 3, 0.5)
+            similar = difflib.get_close_matches(name, list(known), 3, 0.5)
             raise ProfileError(f"no profile {name!r}: neither a YAML file nor one of {', '.join(sorted(known))}"
-                               + (f"; do you mean {near[0]}?" if near else ""))
+                               + (f"; do you mean {similar[0]}?" if similar else ""))
         path = known[name]
     try:
         return Profile.model_validate(read_mapping(path, ProfileError, "families and their weights"))

@@ -1,4 +1,4 @@
-"""A schedule: all that is done to a cluster, and when. It is drawn from a seed, or written by hand; a file either way.
+"""A schedule lists the faults of an episode with their times. It is a YAML file, generated or written by hand.
 
 ::
 
@@ -9,8 +9,8 @@
     - {fault: network-cut, with: {node: the node that serves now, networks: heartbeat}, at: 20s, for: 10s}
     - {fault: packet-drop, with: {network: storage, percent: 10}, after: fencing starts, delay: 200ms, for: 5s}
 
-``at`` counts from the moment at which the cluster is ready. Who is named may be a node, or a role as a sentence says it
-(``fenceline.scenario.scene``); a moment is one of ``fenceline.scenario.anchors``.
+``at`` counts from when the cluster is ready. A node is given by its name or its role, as in a step.
+``fenceline.scenario.anchors`` defines the moments for ``after``.
 """
 
 from __future__ import annotations
@@ -38,148 +38,153 @@ from fenceline.model.units import Duration
 from fenceline.scenario.anchors import moment
 from fenceline.scenario.roles import roles
 
-#: The node that serves when the action is done.
-SERVES_NOW = "the node that serves now"
-#: What a run folder has beside what every run has, where it played one.
+#: The role of the node that is active when the action is executed.
+ACTIVE_NODE_NOW = "the node that serves now"
+#: The name of the schedule's file in a run folder.
 SCHEDULE = "schedule.yaml"
 
 
 class ScheduleError(FencelineError):
-    """A schedule that can't be played; the text has its file and, a line each, the path to every bad field."""
+    """A schedule is invalid. The message names the file and each bad field."""
 
     status = 2
 
 
 class Action(Strict):
-    """One fault: with what parameters, when (``at``, or so long (``delay``) ``after`` a moment), and after how long it
-    is healed (``for``). Without that it stays until the episode has settled, as the fault of a scenario does, unless it
-    ends by itself or is over at once."""
+    """One fault of a schedule.
+
+    It is injected ``at`` a time, or with a ``delay`` ``after`` a moment, and is healed after ``for``. Without ``for``
+    it stays active until the episode ends, unless it ends by itself.
+    """
 
     fault: str
     parameters: dict[str, Any] = Field(default_factory=dict, alias="with")
-    at: Duration | None = Field(None, description="s after the cluster is ready")
-    after: SingleLine | None = Field(None, description="a moment in words: fencing starts, node rs-02 starts to mount")
-    delay: Duration = Field(0.0, le=600, description="s after that moment")
-    lasts: Duration | None = Field(None, le=3600, alias="for", description="s after which it is healed; none: it stays")
+    at: Duration | None = Field(None, description="seconds after the cluster is ready")
+    after: SingleLine | None = Field(None, description="a moment, such as: fencing starts, node rs-02 starts to mount")
+    delay: Duration = Field(0.0, le=600, description="seconds after that moment")
+    lasts: Duration | None = Field(None, le=3600, alias="for", description="seconds until it is healed; by default it stays active")
 
     @model_validator(mode="after")
     def _has_a_time(self) -> Action:
         if (self.at is None) == (self.after is None):
-            raise ValueError("say when: either `at: 12s` or `after: fencing starts`")
+            raise ValueError("give exactly one of `at` and `after`, such as `at: 12s` or `after: fencing starts`")
         if self.delay and self.after is None:
-            raise ValueError("`delay` counts from a moment: say `after`")
+            raise ValueError("`delay` needs `after`, the moment from which it counts")
         return self
 
     @property
     def when(self) -> str:
-        """When it is done, in words."""
+        """The action's time as text."""
         if self.at is not None:
             return f"at {self.at:g} s"
         return f"{round(self.delay * 1000)} ms after {self.after}" if self.delay else f"when {self.after}"
 
     def __str__(self) -> str:
-        told = " ".join(f"{name}={_written(value)}" for name, value in self.parameters.items())
-        return f"{self.when}: {self.fault} {told}".rstrip() + (f", for {self.lasts:g} s" if self.lasts else "")
+        parameters = " ".join(f"{name}={_parameter_text(value)}" for name, value in self.parameters.items())
+        return f"{self.when}: {self.fault} {parameters}".rstrip() + (f", for {self.lasts:g} s" if self.lasts else "")
 
 
-def ends_after(fault: Fault) -> float | None:
-    """After how many seconds ``fault`` is over where its action says no ``for``; None: it stays."""
+def own_duration_s(fault: Fault) -> float | None:
+    """Return after how many seconds ``fault`` ends by itself, or None if it stays active until it is healed."""
     return duration_of(fault) or (0.0 if isinstance(fault, OneShot) else None)
 
 
-def _written(value: Any) -> str:
-    return ",".join(map(_written, value)) if isinstance(value, list | tuple) else str(value)
+def _parameter_text(value: Any) -> str:
+    return ",".join(map(_parameter_text, value)) if isinstance(value, list | tuple) else str(value)
 
 
 class Schedule(Strict):
-    """What is done to a cluster of ``topology`` (with ``changes`` laid over it), while clients ask ``service`` (the
-    first one, if none is named), within ``length`` s after it is ready."""
+    """The faults of one episode, and the cluster that they are injected into.
 
-    fenceline: str | None = Field(None, description="the version that drew it")
+    Clients probe ``service``, or the topology's first service. ``ground`` is the mode of the profile.
+    """
+
+    fenceline: str | None = Field(None, description="the version that generated it")
     topology: SingleLine
     service: str | None = None
-    changes: dict[str, Any] | None = Field(None, description="laid over the topology")
-    topology_key: str | None = Field(None, description="of the topology that it was drawn for; none: any that fits")
+    changes: dict[str, Any] | None = Field(None, description="overrides for the topology")
+    topology_key: str | None = Field(None, description="the hash of the topology that it was generated for")
     driver: str = "auto"
     seed: int = Field(0, ge=0)
-    profile: SingleLine | None = Field(None, description="of which it was drawn")
+    profile: SingleLine | None = Field(None, description="the profile that it was generated from")
     ground: Literal["survivable", "any", "maintenance"] = "any"
-    length: Duration = Field(0.0, description="s; at least until the last action is done and healed")
-    stays: bool = Field(False, description="it is not over before its length, though all is done and healed")
+    length: Duration = Field(0.0, description="the duration in seconds")
+    stays: bool = Field(False, description="whether the episode lasts its full length even if all actions are done")
     actions: tuple[Action, ...] = ()
 
     @property
     def key(self) -> str:
-        """Of what is done, whatever seed it was drawn from."""
-        told = self.model_dump(mode="json", by_alias=True, include={"topology", "changes", "service", "actions"})
-        return hashlib.sha256(json.dumps(told, sort_keys=True).encode()).hexdigest()[:12]
+        """A hash of the topology, the service and the actions. It does not depend on the seed."""
+        content = self.model_dump(mode="json", by_alias=True, include={"topology", "changes", "service", "actions"})
+        return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:12]
 
     def with_actions(self, actions: Sequence[Action]) -> Schedule:
-        """The same with other actions."""
+        """Return a copy with other actions."""
         return self.model_copy(update={"actions": tuple(actions)})
 
 
 def topology_key(topology: Topology) -> str:
-    """By which one sees that a topology has changed. A field that came later than the first keys is left out where
-    nothing is said of it: saved schedules still fit, and a seed draws what it drew."""
+    """Return a hash of ``topology``.
+
+    Newer fields are left out while they are unset. Saved schedules then still match, and a seed generates the same
+    schedule as before.
+    """
     raw = json.loads(topology.model_dump_json())
-    later = [(raw, "side_by_side")] + [(part, "every") for service in raw["services"].values()
-                                       for part in service["group"] if part["kind"] == "daemon"]
-    for told, name in later:
-        if told[name] is None:
-            del told[name]
+    newer_fields = [(raw, "side_by_side")] + [(resource, "every") for service in raw["services"].values()
+                                       for resource in service["group"] if resource["kind"] == "daemon"]
+    for mapping, name in newer_fields:
+        if mapping[name] is None:
+            del mapping[name]
     return hashlib.sha256(yaml.safe_dump(raw, sort_keys=False).encode()).hexdigest()[:12]
 
 
 def service_of(topology: Topology, name: str | None) -> str:
-    """The service ``name`` of ``topology``; without a name its first.
+    """Return the service ``name``, or the first service if ``name`` is None.
 
     Raises:
-        ScheduleError: there is none.
+        ScheduleError: If there is no such service.
     """
     if name is not None and name not in topology.services:
         raise ScheduleError(f"service: the topology {topology.name!r} has no {name!r}; there are "
                             f"{', '.join(topology.services) or 'none'}")
     if not topology.services:
-        raise ScheduleError(f"topology: {topology.name!r} has no service that clients could ask")
+        raise ScheduleError(f"topology: {topology.name!r} has no service for clients to probe")
     return name or next(iter(topology.services))
 
 
-def topology_of(schedule: Schedule, own: Sequence[Path] = ()) -> Topology:
-    """The topology that ``schedule`` is for; ``own`` are the project's folders of them.
+def topology_of(schedule: Schedule, project_folders: Sequence[Path] = ()) -> Topology:
+    """Load the topology of ``schedule``, with its overrides. ``project_folders`` are searched before the shipped ones.
 
     Raises:
-        TopologyError: there is none, or not with the schedule's changes; or the schedule brings in an executable field
-            or a host path that was not allowed.
-        ScheduleError: it has changed since the schedule was drawn, or has no such service.
+        TopologyError: If it is missing or invalid, or the schedule brings in an executable field or a host path that
+            was not allowed.
+        ScheduleError: If it has changed since the schedule was generated, or has no such service.
     """
-    topology = load_with_overrides(schedule.topology, own, schedule.changes, "the schedule")
-    check_executable(topology, find_topology(schedule.topology, own), own,
+    topology = load_with_overrides(schedule.topology, project_folders, schedule.changes, "the schedule")
+    check_executable(topology, find_topology(schedule.topology, project_folders), project_folders,
                      f"topology {schedule.topology!r} of the schedule")
     service_of(topology, schedule.service)
     if schedule.topology_key not in (None, topology_key(topology)):
-        raise ScheduleError(f"topology_key: the topology {schedule.topology!r} has changed since this schedule was "
-                            f"drawn ({schedule.topology_key}, now {topology_key(topology)}): take the line out to play "
-                            "it on the one as it is now")
+        raise ScheduleError(f"topology_key: the topology {schedule.topology!r} has changed since this schedule was generated ({schedule.topology_key}, now {topology_key(topology)}): delete this line to run the schedule on the current topology")
     return topology
 
 
-def check_topology_path(schedule: Schedule, file: Path, own: Sequence[Path]) -> None:
+def check_topology_path(schedule: Schedule, file: Path, project_folders: Sequence[Path]) -> None:
     """Check that the schedule read from ``file`` names a topology of the user's, or one in a folder that was named.
 
     Raises:
         TopologyError: If there is no such topology, or it lies elsewhere and ``--allow-path`` does not cover it.
     """
-    path = find_topology(schedule.topology, own)
-    if not is_own_topology(path, own):
-        check_paths([("topology", str(path))], named_folders(file.parent, own), str(file))
+    path = find_topology(schedule.topology, project_folders)
+    if not is_own_topology(path, project_folders):
+        check_paths([("topology", str(path))], named_folders(file.parent, project_folders), str(file))
 
 
 def parse_schedule(raw: Mapping[str, Any], origin: str) -> Schedule:
-    """The schedule that ``raw`` describes; ``origin`` names it in errors.
+    """Validate the parsed YAML ``raw`` as a schedule. ``origin`` names it in error messages.
 
     Raises:
-        ScheduleError: all errors at once.
+        ScheduleError: With all errors at once.
     """
     try:
         return Schedule.model_validate(raw)
@@ -188,83 +193,82 @@ def parse_schedule(raw: Mapping[str, Any], origin: str) -> Schedule:
 
 
 def load_schedule(path: Path | str) -> Schedule:
-    """The schedule in the file ``path``.
+    """Read the schedule in the file ``path``.
 
     Raises:
-        ScheduleError: it can't be read, or is none.
+        ScheduleError: If it cannot be read or is invalid.
     """
     path = Path(path)
     return parse_schedule(read_mapping(path, ScheduleError, "topology and actions"), str(path))
 
 
 def dump_schedule(schedule: Schedule) -> str:
-    """``schedule`` as YAML that ``load_schedule`` reads back to an equal one; the same text for the same schedule."""
-    told = schedule.model_dump(mode="json", by_alias=True, exclude_defaults=True)
-    actions = told.pop("actions", [])
-    lines = [yaml.safe_dump(told, sort_keys=False, allow_unicode=True, width=10_000)]
+    """Return ``schedule`` as YAML for ``load_schedule``. Equal schedules give the same text."""
+    fields = schedule.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+    actions = fields.pop("actions", [])
+    lines = [yaml.safe_dump(fields, sort_keys=False, allow_unicode=True, width=10_000)]
     lines += ["actions:\n"] if actions else ["actions: []\n"]
     lines += ["- " + yaml.safe_dump(action, sort_keys=False, allow_unicode=True, width=10_000,
                                     default_flow_style=True) for action in actions]
     return "".join(lines)
 
 
-def is_word(value: Any) -> bool:
-    """Whether ``value``, given for a node, is a role in words rather than a name."""
+def is_node_phrase(value: Any) -> bool:
+    """Return whether ``value`` is a phrase such as "the standby" or "node rs-01", and not a bare name."""
     return isinstance(value, str) and value.startswith(("the ", "node "))
 
 
-def resolved(fault: str, parameters: Mapping[str, Any], node_of: Callable[[str], str]) -> dict[str, Any]:
-    """The ``parameters`` of ``fault`` with names for roles; ``node_of`` gives the node that a role means.
+def resolve_roles(fault: str, parameters: Mapping[str, Any], node_of: Callable[[str], str]) -> dict[str, Any]:
+    """Return the ``parameters`` of ``fault`` with each role replaced by the node that ``node_of`` gives for it.
 
     Raises:
-        FencelineError: what ``node_of`` raises.
-        FaultError: no such fault.
+        FaultError: If there is no such fault.
+        FencelineError: Whatever ``node_of`` raises.
     """
     if fault not in FAULTS:
         raise FaultError(FAULTS.unknown_message(fault))
     types = types_of(FAULTS[fault])
 
-    def named(value: Any) -> Any:
+    def resolve(value: Any) -> Any:
         if isinstance(value, list | tuple):
-            return tuple(named(part) for part in value)
-        return node_of(value) if is_word(value) else value
-    return {name: named(value) if name in types and types[name].entity is NODE else value
+            return tuple(resolve(part) for part in value)
+        return node_of(value) if is_node_phrase(value) else value
+    return {name: resolve(value) if name in types and types[name].entity is NODE else value
             for name, value in parameters.items()}
 
 
-def problems(schedule: Schedule, topology: Topology) -> Iterator[str]:
-    """What of ``schedule`` does not fit ``topology``, a line each, with the path to the action."""
+def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
+    """Yield a line for each action of ``schedule`` that does not fit ``topology``."""
     service = service_of(topology, schedule.service)
-    known = roles(topology, service, topology.preferred_nodes(service)[0])
+    node_by_role = roles(topology, service, topology.preferred_nodes(service)[0])
 
-    def node_of(words: str) -> str:
-        if words == SERVES_NOW:
+    def node_of(text: str) -> str:
+        if text == ACTIVE_NODE_NOW:
             return topology.preferred_nodes(service)[0]
-        name = words.removeprefix("node ")
+        name = text.removeprefix("node ")
         if name in topology.nodes:
             return name
-        if words not in known:
-            raise FaultError(f"{words!r} is no node here; say {', '.join(known)}, {SERVES_NOW}, or one of "
-                             f"{', '.join(topology.nodes)}")
-        return known[words]
+        if text not in node_by_role:
+            raise FaultError(f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, {ACTIVE_NODE_NOW}, or one of {', '.join(topology.nodes)}")
+        return node_by_role[text]
 
     for number, action in enumerate(schedule.actions):
         try:
-            why = incompatibility(make_fault(action.fault, **resolved(action.fault, action.parameters, node_of)), topology)
-            if why:
-                yield f"actions.{number}: {why}"
+            reason = incompatibility(make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of)), topology)
+            if reason:
+                yield f"actions.{number}: {reason}"
             if action.after is not None:
                 moment(action.after, node_of)
         except FencelineError as error:
             yield f"actions.{number}: {error.message}"
 
 
-def check(schedule: Schedule, topology: Topology, origin: str) -> None:
-    """Says all that does not fit.
+def check_schedule(schedule: Schedule, topology: Topology, origin: str) -> None:
+    """Check that all actions fit ``topology``. ``origin`` names the schedule in the message.
 
     Raises:
-        ScheduleError: there is something.
+        ScheduleError: With all errors at once.
     """
-    found = list(problems(schedule, topology))
-    if found:
-        raise ScheduleError(f"{origin}: {len(found)} error(s)\n" + "\n".join(f"  {line}" for line in found))
+    errors = list(schedule_errors(schedule, topology))
+    if errors:
+        raise ScheduleError(f"{origin}: {len(errors)} error(s)\n" + "\n".join(f"  {line}" for line in errors))

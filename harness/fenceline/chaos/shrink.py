@@ -1,8 +1,8 @@
-"""From a schedule that broke a promise to the shortest one that still does.
+"""Shrinks a failing schedule to the smallest one that still violates the same invariant.
 
-First it is repeated, to know how often it fails; then actions are taken out (delta debugging), parameters made simpler,
-times earlier or anchored. A change is kept only where the same promise breaks again, at a rate that is not lower but by
-chance. Nothing here knows a cluster: ``play`` plays a schedule once and says what came of it.
+The schedule is first repeated, to measure its failure rate. Then actions are removed (delta debugging), parameters are
+simplified, and times are made earlier or anchored to a moment. A change is kept only if the failure rate is not
+significantly lower.
 """
 
 from __future__ import annotations
@@ -19,192 +19,205 @@ from fenceline.faults.parameters import default_of, types_of
 from fenceline.model.verdict import Verdict
 from fenceline.report.stats import lower_by_chance, share_interval
 
-#: A rate that is as low as this by chance alone (p) is taken for lower.
+#: The significance level for "the failure rate is lower".
 _ALPHA = 0.05
-#: A change is tried no more often than this: a rate that needs more is hardly there.
-_MOST_TRIES = 12
-#: So many answers in a row that say nothing (the harness failed, nothing was confirmed) end a try.
-_NO_ANSWERS = 2
-#: The first action need not come sooner (s), nor two be closer.
-_SOON = 2.0
-_CLOSE = 1.0
+#: The maximum number of runs for one candidate.
+_MAX_RUNS = 12
+#: A candidate is given up after this many runs that neither passed nor failed.
+_MAX_UNDECIDED = 2
+#: The first action is not moved before this time, and gaps are not made shorter than the next constant.
+_EARLIEST_S = 2.0
+_MIN_GAP_S = 1.0
 
-Play = Callable[[Schedule], Outcome]
-#: For the action of this number in the run of an outcome: moments shortly before it, as (words, s from it).
+RunSchedule = Callable[[Schedule], Outcome]
+#: Returns the moments shortly before the action with that number, as (text, seconds before the action).
 Moments = Callable[[Outcome, int], Sequence[tuple[str, float]]]
 
 
-class NotAgain(FencelineError):
-    """The schedule did not break a promise again, so that there is nothing to shrink. ``rate`` is what was seen."""
+class NotReproducedError(FencelineError):
+    """The schedule did not fail again, so there is nothing to shrink."""
 
     status = 3
 
 
 @dataclass(frozen=True)
 class Rate:
-    """``count`` of ``of`` broke the promise."""
+    """The invariant was violated in ``failures`` of ``runs``."""
 
-    count: int
-    of: int
+    failures: int
+    runs: int
 
     def __str__(self) -> str:
-        low, high = share_interval(self.count, self.of)
-        return f"{self.count} of {self.of} ({100 * low:.0f} to {100 * high:.0f} %)"
+        low, high = share_interval(self.failures, self.runs)
+        return f"{self.failures} of {self.runs} ({100 * low:.0f} to {100 * high:.0f} %)"
 
-    def is_lower(self, than: Rate) -> bool:
-        """Whether it is lower than ``than``, and not by chance."""
-        return lower_by_chance(self.count, self.of, than.count, than.of) < _ALPHA
+    def is_lower(self, other: Rate) -> bool:
+        """Return whether this rate is significantly lower than ``other``."""
+        return lower_by_chance(self.failures, self.runs, other.failures, other.runs) < _ALPHA
 
     def __add__(self, other: Rate) -> Rate:
-        return Rate(self.count + other.count, self.of + other.of)
+        return Rate(self.failures + other.failures, self.runs + other.runs)
 
 
 @dataclass(frozen=True)
-class Step:
-    """One change that was tried: what, what of it was seen, and whether it was kept."""
+class Attempt:
+    """One change that was tried, with its failure rate and the number of actions that it leaves."""
 
-    what: str
+    description: str
     rate: Rate
     kept: bool
     actions: int
 
 
 @dataclass
-class Shrunk:
-    """What became of a schedule: ``promise`` is the one that breaks, ``before`` how often at first, ``after`` how often
-    of the ``schedule`` that is left. ``ended``: the bound on time ended it."""
+class ShrinkResult:
+    """The result of shrinking.
+
+    Attributes:
+        schedule: The smallest schedule found.
+        before: The failure rate of the original schedule.
+        after: The failure rate of ``schedule``.
+        last_failure: The outcome of the latest failing run of a schedule that was kept.
+        timed_out: Whether the time limit ended the search.
+    """
 
     schedule: Schedule
-    promise: str
+    invariant: str
     before: Rate
     after: Rate
-    steps: list[Step] = field(default_factory=list)
-    last: Outcome | None = None
+    attempts: list[Attempt] = field(default_factory=list)
+    last_failure: Outcome | None = None
     runs: int = 0
-    ended: bool = False
+    timed_out: bool = False
 
 
 class OutOfTime(Exception):
-    """The bound on time: what was found so far is kept."""
+    """The time limit was reached."""
 
 
 class Shrinker:
-    """Shrinks with ``play``. ``left`` says how many seconds are left; ``say`` takes a line of progress; ``moments``
-    where times may be anchored."""
+    """Searches for a smaller failing schedule. It needs no cluster of its own.
 
-    def __init__(self, play: Play, left: Callable[[], float] = lambda: math.inf,
-                 say: Callable[[str], None] = lambda line: None, moments: Moments | None = None,
+    Args:
+        run_schedule: Runs a schedule once.
+        remaining_s: Returns the time that is left.
+        log_progress: Receives each line of progress.
+        moments: Finds moments to anchor actions to. Without it, times stay absolute.
+        times: How often the original and the final schedule are repeated.
+    """
+
+    def __init__(self, run_schedule: RunSchedule, remaining_s: Callable[[], float] = lambda: math.inf,
+                 log_progress: Callable[[str], None] = lambda line: None, moments: Moments | None = None,
                  times: int = 5) -> None:
-        self._play, self._left, self._say, self._moments, self._times = play, left, say, moments, times
-        self._known: dict[str, Rate] = {}
-        self._shrunk: Shrunk | None = None
-        self.promise = ""
+        self._run_schedule, self._remaining_s, self._log_progress, self._moments, self._times = run_schedule, remaining_s, log_progress, moments, times
+        self._rates: dict[str, Rate] = {}
+        self._result: ShrinkResult | None = None
+        self.invariant = ""
         self._runs = 0
-        self._last: Outcome | None = None
+        self._last_failure: Outcome | None = None
 
-    def shrink(self, schedule: Schedule, promise: str | None = None) -> Shrunk:
-        """The shortest schedule found that still breaks ``promise`` (default: what breaks first when it is repeated).
+    def shrink(self, schedule: Schedule, invariant: str | None = None) -> ShrinkResult:
+        """Return the smallest schedule found that violates ``invariant``. The default is the first one that fails.
 
         Raises:
-            NotAgain: it did not break again.
+            NotReproducedError: If the schedule did not fail again.
         """
-        self.promise = promise or ""
+        self.invariant = invariant or ""
         before = self.repeat(schedule)
-        if not before.count:
-            raise NotAgain(f"{promise or 'no promise'} broke in none of {before.of} runs (the rate is below "
-                           f"{100 * share_interval(0, before.of)[1]:.0f} %): nothing to shrink; play it more often: "
-                           "--times")
-        self._say(f"{self.promise} breaks in {before} runs")
-        shrunk = self._shrunk = Shrunk(schedule, self.promise, before, before, last=self._last)
+        if not before.failures:
+            raise NotReproducedError(f"{invariant or 'an invariant'} was violated in none of {before.runs} runs (the rate is below {100 * share_interval(0, before.runs)[1]:.0f} %), so there is nothing to shrink; try more runs with --times")
+        self._log_progress(f"{self.invariant} is violated in {before} runs")
+        result = self._result = ShrinkResult(schedule, self.invariant, before, before, last_failure=self._last_failure)
         accepted = [schedule]
         try:
             while True:
-                for change in (self._fewer, self._simpler, self._earlier, self._anchored):
-                    for smaller in change(shrunk):
-                        shrunk.schedule = smaller
-                        shrunk.last = self._last
+                for change in (self._remove_actions, self._simplify_parameters, self._move_earlier, self._anchor_actions):
+                    for smaller in change(result):
+                        result.schedule = smaller
+                        result.last_failure = self._last_failure
                         accepted.append(smaller)
-                if self._is_confirmed(shrunk, accepted):
+                if self._is_confirmed(result, accepted):
                     break
         except OutOfTime:
-            shrunk.ended = True
-            shrunk.after = self._known.get(shrunk.schedule.key, before)
-            self._say("the time is over: what was kept so far")
-        shrunk.runs = self._runs
-        return shrunk
+            result.timed_out = True
+            result.after = self._rates.get(result.schedule.key, before)
+            self._log_progress("time limit reached: keeping the smallest schedule so far")
+        result.runs = self._runs
+        return result
 
     def repeat(self, schedule: Schedule) -> Rate:
-        """How often ``schedule`` breaks the promise, in as many runs as were asked for; what is left of the time bounds
-        it."""
-        rate = self._known.get(schedule.key, Rate(0, 0))
-        silent = 0
-        while rate.of < self._times and silent <= _NO_ANSWERS:
+        """Return the failure rate of ``schedule`` in the requested number of runs, or as many as there is time for."""
+        rate = self._rates.get(schedule.key, Rate(0, 0))
+        undecided = 0
+        while rate.runs < self._times and undecided <= _MAX_UNDECIDED:
             try:
-                answer = self._once(schedule)
+                has_failed = self._run_once(schedule)
             except OutOfTime:
-                if rate.of:
+                if rate.runs:
                     break
                 raise
-            silent = silent + 1 if answer is None else 0
-            rate = self._count(schedule, answer)
+            undecided = undecided + 1 if has_failed is None else 0
+            rate = self._count(schedule, has_failed)
         return rate
 
-    # -- one try -------------------------------------------------------------------------------------------
+    # Testing one candidate.
 
-    def _once(self, schedule: Schedule) -> bool | None:
-        """Plays it; whether the promise broke; None where the run says nothing."""
-        if self._left() <= 0:
+    def _run_once(self, schedule: Schedule) -> bool | None:
+        """Run ``schedule`` once. Return whether the invariant was violated, or None if the run decides nothing."""
+        if self._remaining_s() <= 0:
             raise OutOfTime
-        outcome = self._play(schedule)
+        outcome = self._run_schedule(schedule)
         self._runs += 1
-        if outcome.verdict is Verdict.FAIL and not self.promise:
-            self.promise = outcome.broken[0] if outcome.broken else ""
-        if outcome.verdict is Verdict.FAIL and self.promise in outcome.broken:
-            self._last = outcome
+        if outcome.verdict is Verdict.FAIL and not self.invariant:
+            self.invariant = outcome.broken[0] if outcome.broken else ""
+        if outcome.verdict is Verdict.FAIL and self.invariant in outcome.broken:
+            self._last_failure = outcome
             return True
         return False if outcome.verdict in (Verdict.PASS, Verdict.FAIL) else None
 
-    def _count(self, schedule: Schedule, answer: bool | None) -> Rate:
-        rate = self._known.get(schedule.key, Rate(0, 0))
-        if answer is not None:
-            rate = self._known[schedule.key] = rate + Rate(int(answer), 1)
+    def _count(self, schedule: Schedule, has_failed: bool | None) -> Rate:
+        rate = self._rates.get(schedule.key, Rate(0, 0))
+        if has_failed is not None:
+            rate = self._rates[schedule.key] = rate + Rate(int(has_failed), 1)
         return rate
 
-    def _still_fails(self, schedule: Schedule, what: str) -> bool:
-        """Whether ``schedule`` breaks the promise no less often than the first one, as far as chance lets one tell:
-        played until it does, or until that it does not would be unlikely."""
-        shrunk = self._shrunk
-        share = shrunk.before.count / shrunk.before.of
-        # that often it would have failed at least once, if its rate were the same
-        most = 1 if share == 1 else min(_MOST_TRIES, math.ceil(math.log(_ALPHA) / math.log(1 - min(share, 0.95))))
-        rate, silent = self._known.get(schedule.key, Rate(0, 0)), 0
-        while not rate.count and rate.of < most and silent < _NO_ANSWERS:
-            answer = self._once(schedule)
-            silent += answer is None
-            rate = self._count(schedule, answer)
-        kept = rate.count > 0 and not rate.is_lower(shrunk.before)
-        shrunk.steps.append(Step(what, rate, kept, len(schedule.actions)))
-        self._say(f"  {what}: {rate.count} of {rate.of}{': kept' if kept else ''}")
+    def _still_fails(self, schedule: Schedule, description: str) -> bool:
+        """Return whether ``schedule`` fails about as often as the original.
+
+        It is run until it fails, or until a run without a failure would be unlikely at the original's rate.
+        """
+        result = self._result
+        failure_share = result.before.failures / result.before.runs
+        # At the original's rate, this many runs would almost certainly include a failure.
+        max_runs = 1 if failure_share == 1 else min(_MAX_RUNS, math.ceil(math.log(_ALPHA) / math.log(1 - min(failure_share, 0.95))))
+        rate, undecided = self._rates.get(schedule.key, Rate(0, 0)), 0
+        while not rate.failures and rate.runs < max_runs and undecided < _MAX_UNDECIDED:
+            has_failed = self._run_once(schedule)
+            undecided += has_failed is None
+            rate = self._count(schedule, has_failed)
+        kept = rate.failures > 0 and not rate.is_lower(result.before)
+        result.attempts.append(Attempt(description, rate, kept, len(schedule.actions)))
+        self._log_progress(f"  {description}: {rate.failures} of {rate.runs}{': kept' if kept else ''}")
         return kept
 
     # -- fewer actions -------------------------------------------------------------------------------------
 
-    def _fewer(self, shrunk: Shrunk) -> Iterator[Schedule]:
+    def _remove_actions(self, result: ShrinkResult) -> Iterator[Schedule]:
         """Delta debugging (Zeller's ddmin) over the actions."""
-        actions, parts = list(shrunk.schedule.actions), 2
+        actions, parts = list(result.schedule.actions), 2
         while len(actions) >= 2:
             size = math.ceil(len(actions) / parts)
             chunks = [actions[first:first + size] for first in range(0, len(actions), size)]
             for number, chunk in enumerate(chunks):
                 rest = [action for other, part in enumerate(chunks) if other != number for action in part]
-                for tried, next_parts, what in ((chunk, 2, "only"), (rest, max(parts - 1, 2), "without")):
-                    if what == "without" and len(chunks) == 2:
-                        continue  # that is the other half
-                    told = ", ".join(action.fault for action in chunk)
-                    smaller = shrunk.schedule.with_actions(tried)
-                    if self._still_fails(smaller, f"{what} {told}"):
+                for candidate, next_parts, mode in ((chunk, 2, "only"), (rest, max(parts - 1, 2), "without")):
+                    if mode == "without" and len(chunks) == 2:
+                        continue  # That is the other half, which is tried by itself.
+                    fault_names = ", ".join(action.fault for action in chunk)
+                    smaller = result.schedule.with_actions(candidate)
+                    if self._still_fails(smaller, f"{mode} {fault_names}"):
                         yield smaller
-                        actions, parts = list(tried), next_parts
+                        actions, parts = list(candidate), next_parts
                         break
                 else:
                     continue
@@ -216,77 +229,79 @@ class Shrinker:
 
     # -- simpler parameters --------------------------------------------------------------------------------
 
-    def _simpler(self, shrunk: Shrunk) -> Iterator[Schedule]:
-        for number in range(len(shrunk.schedule.actions)):
+    def _simplify_parameters(self, result: ShrinkResult) -> Iterator[Schedule]:
+        for number in range(len(result.schedule.actions)):
             tried: set[str] = set()
             while True:
-                left = [one for one in _simpler(shrunk.schedule.actions[number]) if one[0] not in tried]
-                if not left:
+                untried = [option for option in _simpler_forms(result.schedule.actions[number]) if option[0] not in tried]
+                if not untried:
                     break
-                what, action = left[0]
-                tried.add(what)
-                actions = list(shrunk.schedule.actions)
+                description, action = untried[0]
+                tried.add(description)
+                actions = list(result.schedule.actions)
                 actions[number] = action
-                smaller = shrunk.schedule.with_actions(actions)
-                if self._still_fails(smaller, f"{action.fault}: {what}"):
+                smaller = result.schedule.with_actions(actions)
+                if self._still_fails(smaller, f"{action.fault}: {description}"):
                     yield smaller
 
     # -- earlier, anchored ---------------------------------------------------------------------------------
 
-    def _earlier(self, shrunk: Shrunk) -> Iterator[Schedule]:
-        """All as soon as may be; then each gap by half as long as that is kept."""
-        smaller = _moved(shrunk.schedule, 0, _SOON)
+    def _move_earlier(self, result: ShrinkResult) -> Iterator[Schedule]:
+        """Move the first action as early as possible. Then halve each gap for as long as the schedule still fails."""
+        smaller = _moved(result.schedule, 0, _EARLIEST_S)
         if smaller is not None and self._still_fails(smaller, "all earlier"):
             yield smaller
-        for number in range(1, len(shrunk.schedule.actions)):
+        for number in range(1, len(result.schedule.actions)):
             while True:
-                gap = _gap(shrunk.schedule, number)
-                if gap is None or gap <= _CLOSE:
+                gap = _gap_s(result.schedule, number)
+                if gap is None or gap <= _MIN_GAP_S:
                     break
-                smaller = _moved(shrunk.schedule, number, shrunk.schedule.actions[number].at - round(
-                    max(gap / 2, gap - _CLOSE if gap < 2 * _CLOSE else 0), 1))
+                smaller = _moved(result.schedule, number, result.schedule.actions[number].at - round(
+                    max(gap / 2, gap - _MIN_GAP_S if gap < 2 * _MIN_GAP_S else 0), 1))
                 if smaller is None or not self._still_fails(
-                        smaller, f"{shrunk.schedule.actions[number].fault} sooner, "
+                        smaller, f"{result.schedule.actions[number].fault} sooner, "
                                  f"at {smaller.actions[number].at:g} s"):
                     break
                 yield smaller
 
-    def _anchored(self, shrunk: Shrunk) -> Iterator[Schedule]:
-        if self._moments is None or shrunk.last is None:
+    def _anchor_actions(self, result: ShrinkResult) -> Iterator[Schedule]:
+        if self._moments is None or result.last_failure is None:
             return
-        for number, action in enumerate(shrunk.schedule.actions):
+        for number, action in enumerate(result.schedule.actions):
             if action.at is None or not number:
-                continue  # what comes first waits for nothing
-            for words, after in self._moments(shrunk.last, number)[:2]:
-                anchored = action.model_copy(update={"at": None, "after": words, "delay": round(after, 2)})
-                actions = list(shrunk.schedule.actions)
+                continue  # Before the first action there is no moment to wait for.
+            for text, delay_s in self._moments(result.last_failure, number)[:2]:
+                anchored = action.model_copy(update={"at": None, "after": text, "delay": round(delay_s, 2)})
+                actions = list(result.schedule.actions)
                 actions[number] = anchored
-                smaller = shrunk.schedule.with_actions(actions)
+                smaller = result.schedule.with_actions(actions)
                 if self._still_fails(smaller, f"{action.fault} {anchored.when}"):
                     yield smaller
                     break
 
     # -- the end -------------------------------------------------------------------------------------------
 
-    def _is_confirmed(self, shrunk: Shrunk, accepted: list[Schedule]) -> bool:
-        """What is left is repeated; where it fails less often than the first one, and not by chance, the last change is
-        taken back: from there other ones are tried, and this one is known by then."""
-        shrunk.after = self.repeat(shrunk.schedule)
-        if len(accepted) == 1 or shrunk.after.count and not shrunk.after.is_lower(shrunk.before):
+    def _is_confirmed(self, result: ShrinkResult, accepted: list[Schedule]) -> bool:
+        """Repeat the final schedule, and return whether it is accepted.
+
+        If it fails significantly less often than the original, the last change is undone and the search continues.
+        """
+        result.after = self.repeat(result.schedule)
+        if len(accepted) == 1 or result.after.failures and not result.after.is_lower(result.before):
             return True
-        self._say(f"  the last change made it rarer ({shrunk.after}): taken back")
+        self._log_progress(f"  the last change made the failure rarer ({result.after}) and is undone")
         accepted.pop()
-        shrunk.schedule = accepted[-1]
+        result.schedule = accepted[-1]
         return False
 
 
-def _simpler(action: Action) -> Iterator[tuple[str, Action]]:
-    """Simpler forms of ``action``: a default for a parameter, rounder numbers, shorter."""
+def _simpler_forms(action: Action) -> Iterator[tuple[str, Action]]:
+    """Yield (description, action) for simpler forms of ``action``: defaults, rounder numbers, a shorter duration."""
     cls = FAULTS[action.fault]
     for name, value in action.parameters.items():
         if default_of(cls, name) is not None:
-            left = {other: one for other, one in action.parameters.items() if other != name}
-            yield f"{name} as by default", action.model_copy(update={"parameters": left})
+            remaining = {other: other_value for other, other_value in action.parameters.items() if other != name}
+            yield f"{name} as by default", action.model_copy(update={"parameters": remaining})
         if isinstance(value, int | float) and not isinstance(value, bool):
             rounder = float(f"{value:.1g}")
             if rounder != value and name in types_of(cls):
@@ -299,19 +314,22 @@ def _simpler(action: Action) -> Iterator[tuple[str, Action]]:
             yield f"for {rounder:g} s", action.model_copy(update={"lasts": rounder})
 
 
-def _gap(schedule: Schedule, number: int) -> float | None:
-    """The seconds from the action before to that of this ``number``; None where one of them waits for a moment."""
-    one, other = schedule.actions[number - 1], schedule.actions[number]
-    return None if one.at is None or other.at is None else round(other.at - one.at, 3)
+def _gap_s(schedule: Schedule, number: int) -> float | None:
+    """Return the time between the action ``number`` and the previous one, or None if either is anchored."""
+    previous, action = schedule.actions[number - 1], schedule.actions[number]
+    return None if previous.at is None or action.at is None else round(action.at - previous.at, 3)
 
 
-def _moved(schedule: Schedule, number: int, at: float) -> Schedule | None:
-    """``schedule`` with the action ``number`` at ``at`` s, and all that come later as much sooner; None where it would
-    be no sooner."""
+def _moved(schedule: Schedule, number: int, at_s: float) -> Schedule | None:
+    """Return ``schedule`` with the action ``number`` moved to ``at_s``, and all later actions moved by as much.
+
+    Returns:
+        None if that would not make the action earlier.
+    """
     action = schedule.actions[number] if schedule.actions else None
-    if action is None or action.at is None or at >= action.at:
+    if action is None or action.at is None or at_s >= action.at:
         return None
-    by = action.at - at
-    moved = [one if one.at is None or index < number else one.model_copy(update={"at": round(one.at - by, 1)})
-             for index, one in enumerate(schedule.actions)]
+    shift_s = action.at - at_s
+    moved = [other if other.at is None or index < number else other.model_copy(update={"at": round(other.at - shift_s, 1)})
+             for index, other in enumerate(schedule.actions)]
     return schedule.with_actions(moved)

@@ -1,7 +1,7 @@
-"""A soak: one cluster for hours, never rebuilt, looked at after every episode; what grows is told, and how surely.
+"""A soak test samples one cluster after every episode, and reports which of its resources grow.
 
-What a boot begins anew (memory, open files) is compared within one boot only. With many series some would grow by
-chance: a trend counts where its p, times the number of series, is below 5 % (Bonferroni).
+Memory and open files are compared only within one boot. With many series, some would grow by chance, so a trend counts
+only if its p-value times the number of series is below 5 % (the Bonferroni correction).
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from typing import Any
 from fenceline.core.errors import FencelineError, UnreadableOutput
 from fenceline.report.trend import LEAST, Sample, trend
 
-_SURELY = 0.05
-#: A guest answers within so many seconds (longer where machines are emulated).
-_ANSWERS_WITHIN = 30.0
-#: Prints the boot's id; memory (KiB) and open files of the processes called $daemons; the bytes of /var/log.
-_LOOK = """cat /proc/sys/kernel/random/boot_id
+_ALPHA = 0.05
+#: Emulated machines get longer.
+_COMMAND_TIMEOUT_S = 30.0
+#: Prints the boot id, the memory (KiB) and open files of the processes named in $daemons, and the size of /var/log.
+_SAMPLE_SCRIPT = """cat /proc/sys/kernel/random/boot_id
 memory=0 files=0
 for place in /proc/[0-9]*; do
   name=; read -r name < $place/comm
@@ -35,35 +35,37 @@ EPOCHS, FAILOVER = "configuration epochs", "failover time, s"
 
 @dataclass
 class Soak:
-    """What was seen of one cluster; each sample is a line of ``path`` (CSV) at once."""
+    """The samples of one cluster. Each sample is appended to the CSV file ``path`` at once."""
 
     path: Path
     series: dict[str, list[Sample]] = field(default_factory=dict)
-    #: For so long (s of the cluster's clock) it has been looked at.
+    #: The time from the first sample to the last, on the cluster's clock.
     lasted_s: float = 0.0
-    _begun_s: float | None = None
+    _start_s: float | None = None
 
     def __post_init__(self) -> None:
         self.path.write_text("hours,what,value,block\n")
 
     def hours(self, now_s: float) -> float:
-        """How long it has been going on at ``now_s`` of the cluster's clock, since this was first asked."""
-        if self._begun_s is None:
-            self._begun_s = now_s
-        self.lasted_s = now_s - self._begun_s
+        """Return the hours since the first call. ``now_s`` is the time on the cluster's clock."""
+        if self._start_s is None:
+            self._start_s = now_s
+        self.lasted_s = now_s - self._start_s
         return self.lasted_s / 3600
 
-    def take(self, cluster: Any, hours: float, failovers_s: Sequence[float]) -> list[str]:
-        """Looks at ``cluster``, which has stood for so many ``hours`` and whose last episode had these failovers;
-        returns why what could not be looked at.
+    def sample(self, cluster: Any, hours: float, failovers_s: Sequence[float]) -> list[str]:
+        """Sample ``cluster`` at the time ``hours``, and add the failover times of its last episode.
+
+        Returns:
+            A message for each value that could not be read.
 
         Raises:
-            OSError: the file can't be written.
+            OSError: If the file cannot be written.
         """
         problems = []
         for node in cluster.topology.cluster_nodes:
             try:
-                boot, memory, files, logs = look(cluster, node)
+                boot, memory, files, logs = sample_node(cluster, node)
             except FencelineError as error:
                 problems.append(f"{node}: {error.message}")
                 continue
@@ -80,40 +82,39 @@ class Soak:
             self._add(FAILOVER, Sample(hours, seconds))
         return problems
 
-    def _add(self, what: str, sample: Sample) -> None:
-        self.series.setdefault(what, []).append(sample)
+    def _add(self, name: str, sample: Sample) -> None:
+        self.series.setdefault(name, []).append(sample)
         with self.path.open("a") as file:
-            file.write(f'{sample.at:.4f},"{what}",{sample.value:g},{sample.block}\n')
+            file.write(f'{sample.at:.4f},"{name}",{sample.value:g},{sample.block}\n')
 
-    def told(self) -> list[str]:
-        """A line for each series: whether it grows or shrinks, by how much an hour, and how surely."""
-        return [f"{what}: {_words(samples, len(self.series))}" for what, samples in self.series.items()]
+    def trends(self) -> list[str]:
+        """Return a line for each series, with its trend per hour and the trend's significance."""
+        return [f"{name}: {_trend_text(samples, len(self.series))}" for name, samples in self.series.items()]
 
 
-def _words(samples: Sequence[Sample], series: int) -> str:
+def _trend_text(samples: Sequence[Sample], series_count: int) -> str:
     span = f"{samples[0].value:g} to {samples[-1].value:g}"
-    found = trend(samples)
-    if found is None:
-        return f"{span}; {len(samples)} samples are too few to tell a trend ({LEAST} that can be compared)"
-    how = f"n={found.n}, p={found.p:.2g}"
-    if found.p * series >= _SURELY:
-        return f"{span}; no trend ({how})"
+    fitted = trend(samples)
+    if fitted is None:
+        return f"{span}; {len(samples)} samples are too few for a trend, which needs {LEAST} comparable ones"
+    significance = f"n={fitted.n}, p={fitted.p:.2g}"
+    if fitted.p * series_count >= _ALPHA:
+        return f"{span}; no trend ({significance})"
     within = " within a boot" if len({sample.block for sample in samples}) > 1 else ""
-    return f"{span}; {'GROWS' if found.slope > 0 else 'shrinks'} by {abs(found.slope):.4g} an hour{within} ({how})"
+    return f"{span}; {'GROWS' if fitted.slope > 0 else 'shrinks'} by {abs(fitted.slope):.4g} an hour{within} ({significance})"
 
 
-def look(cluster: Any, node: str) -> tuple[str, int, int, int]:
-    """``node``'s boot, the memory (KiB) and the open files of its cluster software, and the bytes of its logs.
+def sample_node(cluster: Any, node: str) -> tuple[str, int, int, int]:
+    """Return a node's boot id, the memory (KiB) and open files of its cluster software, and its log size in bytes.
 
     Raises:
-        FencelineError: it could not be asked.
-        Unreadable: what it answered is no such thing.
+        FencelineError: If the command fails, or its output is malformed.
     """
     names = " ".join(sorted(set(cluster.stack.daemons.values())))
-    out = cluster.session(node).run(f"daemons='{names}'\n{_LOOK}",
-                                    within=_ANSWERS_WITHIN * cluster.driver.slowdown).out
+    out = cluster.session(node).run(f"daemons='{names}'\n{_SAMPLE_SCRIPT}",
+                                    within=_COMMAND_TIMEOUT_S * cluster.driver.slowdown).out
     try:
         boot, memory, files, logs = out.split()
         return boot, int(memory), int(files), int(logs)
     except ValueError as error:
-        raise UnreadableOutput(f"{node} was asked for its memory and files, and answered {out[:80]!r}") from error
+        raise UnreadableOutput(f"{node}: unexpected output when sampling its memory and open files: {out[:80]!r}") from error

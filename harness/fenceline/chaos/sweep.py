@@ -1,5 +1,7 @@
-"""A second fault at every point of a fail-over's course: the course is played once, in virtual time, and then once more
-for each point of it and each node, the same up to there to the nanosecond.
+"""A sweep injects a second fault just after each event of a base run.
+
+The base schedule is run once in virtual time. Each further run is identical to it, to the nanosecond, until its second
+fault.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from fenceline.chaos.anchoring import moments_before
 from fenceline.chaos.campaign import Campaign
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.schedule import Action, Schedule, check, dump_schedule
+from fenceline.chaos.schedule import Action, Schedule, check_schedule, dump_schedule
 from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import load_run
 from fenceline.model.event import Event
@@ -23,37 +25,45 @@ from fenceline.model.topology import Topology
 from fenceline.scenario.anchors import Predicate, moment
 from fenceline.scenario.points import JUST_AFTER, between, spread
 
-#: What is said for the node of the second fault where each is meant.
+#: As a node parameter of the second fault, this means every cluster node in turn.
 EACH = "each"
 
 
 class SweepError(FencelineError):
-    """What was asked of a sweep makes no sense."""
+    """The arguments of a sweep are invalid."""
 
     status = 2
 
 
 @dataclass(frozen=True)
 class Point:
-    """The event ``number`` (from 1) of the base run's log, ``at`` s after its schedule began; ``what`` says which."""
+    """An event of the base run: its line ``number`` in the log (from 1), and its time since the schedule started."""
 
     number: int
-    at: float
-    what: str
+    at_s: float
+    description: str
 
 
 @dataclass(frozen=True)
 class SweepPlan:
-    """``base`` and, at each point between two moments (in words; none: from the first fault, to the end), the fault
-    ``second`` with its ``parameters``. ``most`` points at most; begin no further one after ``time`` s."""
+    """The plan of a sweep. It has the attributes that ``Campaign`` reads from a plan.
+
+    Attributes:
+        second_fault: The name of the fault to add, with its ``parameters``.
+        first_moment: Where the sweep starts. The default is the first fault.
+        last_moment: Where it ends. The default is the end of the schedule.
+        max_runs: The maximum number of runs, or 0 for no limit.
+        duration_s: When the second fault is healed. By default it stays active.
+        time: No run starts after this many seconds.
+    """
 
     base: Schedule
-    second: str
+    second_fault: str
     parameters: dict[str, Any]
-    first: str | None = None
-    last: str | None = None
-    most: int = 0
-    lasts: float | None = None
+    first_moment: str | None = None
+    last_moment: str | None = None
+    max_runs: int = 0
+    duration_s: float | None = None
     time: float = 3600.0
     episodes: int = 1
     disk: int = 10 * 2**30
@@ -65,67 +75,68 @@ class SweepPlan:
 
     @property
     def key(self) -> str:
-        """By which one sees that a sweep goes on with another plan."""
-        told = [dump_schedule(self.base), self.second, self.parameters, self.first, self.last, self.most, self.lasts]
-        return hashlib.sha256(json.dumps(told, sort_keys=True, default=str).encode()).hexdigest()[:12]
+        """A hash that detects a resumption with a different plan."""
+        content = [dump_schedule(self.base), self.second_fault, self.parameters, self.first_moment, self.last_moment, self.max_runs, self.duration_s]
+        return hashlib.sha256(json.dumps(content, sort_keys=True, default=str).encode()).hexdigest()[:12]
 
 
 def points(events: Sequence[Event], first: str | None, last: str | None) -> list[Point]:
-    """The points of a run between the moments ``first`` and ``last``, each of another time; of writes to a disk in
-    a row only the first.
+    """Return the points of a run between the moments ``first`` and ``last``.
+
+    No two points have the same time. Of consecutive disk writes, only the first counts.
 
     Raises:
-        SweepError: the run played no schedule, or one of the moments did not come.
-        FaultError: there is no such moment.
+        SweepError: If the run has no schedule, or a moment did not occur.
+        FaultError: If there is no such moment.
     """
-    begun = next((event for event in events if event.kind == "chaos"), None)
-    if begun is None:
-        raise SweepError("the run has no schedule that was played: its cluster never came up; see its folder")
-    end = next((event.t_ns for event in events if event.kind == "chaos.end"), events[-1].t_ns)
-    start = (_first(events, begun.t_ns, first) if first else
-             next((event.t_ns for event in events if event.kind == "fault.injected"), begun.t_ns))
-    stop = _first(events, start, last) if last else end
-    return [Point(number, (event.t_ns - begun.t_ns) / 1e9, f"{event.kind} {event.node or ''}".strip())
-            for number, event in between(events, start, stop)]
+    schedule_start = next((event for event in events if event.kind == "chaos"), None)
+    if schedule_start is None:
+        raise SweepError("the base run never started its schedule, because its cluster did not come up; see its run folder")
+    end_ns = next((event.t_ns for event in events if event.kind == "chaos.end"), events[-1].t_ns)
+    start_ns = (_first_occurrence_ns(events, schedule_start.t_ns, first) if first else
+             next((event.t_ns for event in events if event.kind == "fault.injected"), schedule_start.t_ns))
+    stop_ns = _first_occurrence_ns(events, start_ns, last) if last else end_ns
+    return [Point(number, (event.t_ns - schedule_start.t_ns) / 1e9, f"{event.kind} {event.node or ''}".strip())
+            for number, event in between(events, start_ns, stop_ns)]
 
 
-def _predicate(words: str) -> Predicate:
-    return moment(words, lambda name: name.removeprefix("node "))
+def _predicate(text: str) -> Predicate:
+    return moment(text, lambda name: name.removeprefix("node "))
 
 
-def _first(events: Iterable[Event], since_ns: int, words: str) -> int:
-    predicate = _predicate(words)
+def _first_occurrence_ns(events: Iterable[Event], since_ns: int, text: str) -> int:
+    predicate = _predicate(text)
     for event in events:
         if event.t_ns >= since_ns and predicate(event):
             return event.t_ns
-    raise SweepError(f"the moment {words!r} did not come in the run without a second fault")
+    raise SweepError(f"the moment {text!r} did not occur in the base run")
 
 
 def variants(plan: SweepPlan, topology: Topology) -> list[dict[str, Any]]:
-    """The second fault's parameters: one set for each member where a node is ``each``."""
+    """Return the parameter sets of the second fault: one for each cluster node if a parameter is ``each``."""
     if EACH not in plan.parameters.values():
         return [plan.parameters]
     return [{name: node if value == EACH else value for name, value in plan.parameters.items()}
             for node in topology.cluster_nodes]
 
 
-def fits(plan: SweepPlan, topology: Topology) -> None:
-    """Looks whether the second fault and the moments of ``plan`` make sense on ``topology``.
+def check_sweep(plan: SweepPlan, topology: Topology) -> None:
+    """Check the second fault and the moments of ``plan`` against ``topology``.
 
     Raises:
-        ScheduleError: the fault can't be injected there.
-        FaultError: there is no such moment.
+        ScheduleError: If the fault cannot be injected there.
+        FaultError: If there is no such moment.
     """
     begin = Point(0, 0.0, "the begin")
-    check(plan.base.with_actions([second(plan, begin, parameters) for parameters in variants(plan, topology)]),
+    check_schedule(plan.base.with_actions([second_action(plan, begin, parameters) for parameters in variants(plan, topology)]),
           topology, "the second fault")
-    for words in filter(None, (plan.first, plan.last)):
-        _predicate(words)
+    for text in filter(None, (plan.first_moment, plan.last_moment)):
+        _predicate(text)
 
 
 @dataclass
 class Sweep(Campaign):
-    """The campaign of a sweep: its first episode is the base, each further one of ``cases``."""
+    """A campaign that runs the base schedule, and then one episode for each of ``cases``."""
 
     cases: list[tuple[Point, dict[str, Any]]] = field(default_factory=list)
 
@@ -134,67 +145,68 @@ class Sweep(Campaign):
         if number == 0:
             return base
         point, parameters = self.cases[number - 1]
-        return base.with_actions([*base.actions, second(self.plan, point, parameters)])
+        return base.with_actions([*base.actions, second_action(self.plan, point, parameters)])
 
     def _needs_full_folder(self, number: int) -> bool:
-        return number == 0  # its log has the points
+        return number == 0  # The points come from its log.
 
 
-def second(plan: SweepPlan, point: Point, parameters: dict[str, Any]) -> Action:
-    """The second fault at ``point``."""
-    return Action.model_validate({"fault": plan.second, "with": parameters, "at": round(point.at + JUST_AFTER, 9),
-                                  "for": plan.lasts})
+def second_action(plan: SweepPlan, point: Point, parameters: dict[str, Any]) -> Action:
+    """Return the action that injects the second fault just after ``point``."""
+    return Action.model_validate({"fault": plan.second_fault, "with": parameters, "at": round(point.at_s + JUST_AFTER, 9),
+                                  "for": plan.duration_s})
 
 
 def cases_of(plan: SweepPlan, outcome: Outcome, topology: Topology) -> tuple[list[Point], list]:
-    """All points of the base run that came to ``outcome``; and what is to be played: (point, parameters).
+    """Return all points of the base run, and the (point, parameters) pairs to run.
 
     Raises:
-        SweepError: the base run does not stand, or has no point between the moments.
+        SweepError: If the base run cannot be read, or has no point between the moments.
     """
     try:
         events, _ = load_run(Path(outcome.folder))
     except (OSError, ValueError) as error:
         raise SweepError(f"the base run can't be read: {error}") from error
-    found = points(events, plan.first, plan.last)
-    if not found:
-        raise SweepError("nothing happens between these moments: no point for a second fault")
-    sets = variants(plan, topology)
-    chosen = spread(found, max(1, plan.most // len(sets)) if plan.most else 0)
-    return found, [(point, parameters) for point in chosen for parameters in sets]
+    all_points = points(events, plan.first_moment, plan.last_moment)
+    if not all_points:
+        raise SweepError("nothing happens between these moments, so there is no point for a second fault")
+    parameter_sets = variants(plan, topology)
+    chosen = spread(all_points, max(1, plan.max_runs // len(parameter_sets)) if plan.max_runs else 0)
+    return all_points, [(point, parameters) for point in chosen for parameters in parameter_sets]
 
 
 def features_of(plan: SweepPlan, cases: Sequence[tuple[Point, dict[str, Any]]],
                 outcomes: dict[int, Outcome], topology: Topology) -> Iterator[tuple[int, str]]:
-    """A feature for each episode that broke a promise: (its number, the text). The second fault is anchored to the
-    moment before it where there is one, to the millisecond."""
+    """Yield (episode number, feature text) for each failed episode.
+
+    If a moment shortly precedes the second fault, the fault is anchored to it, to the millisecond.
+    """
     for number, outcome in sorted(outcomes.items()):
         if not number or not outcome.failed:
             continue
         point, parameters = cases[number - 1]
-        action = second(plan, point, parameters)
-        near = next(iter(moments_before(outcome, len(plan.base.actions), plan.base.service)), None)
-        if near is not None:
-            action = action.model_copy(update={"at": None, "after": near[0], "delay": round(near[1], 3)})
+        action = second_action(plan, point, parameters)
+        anchor = next(iter(moments_before(outcome, len(plan.base.actions), plan.base.service)), None)
+        if anchor is not None:
+            action = action.model_copy(update={"at": None, "after": anchor[0], "delay": round(anchor[1], 3)})
         schedule = plan.base.with_actions([*plan.base.actions, action])
-        notes = [f"found by fenceline sweep: {plan.second} {_words(parameters)} at {point.at:.9f} s, just after "
-                 f"{point.what}",
+        notes = [f"found by fenceline sweep: {plan.second_fault} {_parameter_text(parameters)} at {point.at_s:.9f} s, just after "
+                 f"{point.description}",
                  f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'"]
         yield number, feature_text(FailingSchedule(schedule, outcome.broken[0], "1 of 1"), topology, notes)
 
 
-def _words(parameters: dict[str, Any]) -> str:
+def _parameter_text(parameters: dict[str, Any]) -> str:
     return " ".join(f"{name}={value}" for name, value in parameters.items())
 
 
-def coverage(found: Sequence[Point], cases: Sequence[tuple[Point, dict[str, Any]]],
+def coverage(all_points: Sequence[Point], cases: Sequence[tuple[Point, dict[str, Any]]],
              outcomes: dict[int, Outcome]) -> str:
-    """How much of the course was covered, in a line."""
-    played = [cases[number - 1][0].number for number in outcomes if number]
-    hit = set(played)
-    gap, last = 0.0, found[0].at
-    for point in found:
-        if point.number in hit or point is found[-1]:
-            gap, last = max(gap, point.at - last), point.at
-    return (f"{len(hit)} of {len(found)} points of the course ({len(played)} of {len(cases)} runs), from "
-            f"{found[0].at:.3f} s to {found[-1].at:.3f} s; the longest stretch without one: {gap:.3f} s")
+    """Return one line that says how many of the points were tested."""
+    tested_numbers = [cases[number - 1][0].number for number in outcomes if number]
+    tested = set(tested_numbers)
+    longest_gap_s, previous_s = 0.0, all_points[0].at_s
+    for point in all_points:
+        if point.number in tested or point is all_points[-1]:
+            longest_gap_s, previous_s = max(longest_gap_s, point.at_s - previous_s), point.at_s
+    return (f"{len(tested)} of {len(all_points)} points tested ({len(tested_numbers)} of {len(cases)} runs), from {all_points[0].at_s:.3f} s to {all_points[-1].at_s:.3f} s; the longest untested gap is {longest_gap_s:.3f} s")

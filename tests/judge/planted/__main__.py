@@ -28,7 +28,7 @@ class Answer:
     """``verdict`` of the planted promise (the worst of several), and of the whole."""
 
     plant: Plant
-    scene: Scene
+    context: Scene
     events: list[Event]
     verdict: Verdict
     whole: Verdict
@@ -124,7 +124,7 @@ def main() -> int:
                 counts[one.name][kind] += 1
                 if answer.is_missed:
                     begin, end = ((ns - scene.history.start_ns) / SECOND for ns in (
-                        answer.scene.begin_ns, answer.scene.until_ns))
+                        answer.context.begin_ns, answer.context.until_ns))
                     print(f"{kind}: {one.promises[0]}: {one.name}: {folder.name} {begin:.3f} to {end:.3f} s",
                           flush=True)
     print(f"\n{runs} runs, {sum(sum(one.values()) for one in counts.values())} plants\n")

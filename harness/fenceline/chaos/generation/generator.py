@@ -12,10 +12,10 @@ from typing import Any
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.moments import DELAYS_S, Moment, failover_moments
 from fenceline.chaos.profile import Profile, family
-from fenceline.chaos.schedule import SERVES_NOW, Action, Schedule, ends_after, resolved, service_of, topology_key
-from fenceline.chaos.sentence import Speaker
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, own_duration_s, resolve_roles, service_of, topology_key
+from fenceline.chaos.step_writer import StepWriter
 from fenceline.chaos.states import State
-from fenceline.chaos.survive import Survival, Taken
+from fenceline.chaos.generation.survivability import Survivability, Footprint
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, duration_of, make_fault
@@ -68,7 +68,7 @@ HitWeight = Callable[[Hit], float]
 @dataclass(frozen=True)
 class _Draft:
     action: Action
-    footprint: Taken
+    footprint: Footprint
     hit: Hit
     #: The nodes that the cluster may lose through this action, which would start a failover.
     lost_nodes: frozenset[str] = frozenset()
@@ -94,8 +94,8 @@ class ScheduleGenerator:
         self.service = service_of(topology, service)
         self.title, self.changes = title, changes
         self._key, self._version = topology_key(topology), version(DISTRIBUTION)
-        self._survival = Survival(topology)
-        self._step_writer = Speaker(topology, self.service)
+        self._survival = Survivability(topology)
+        self._step_writer = StepWriter(topology, self.service)
         self._detection_s = common_impacts.member_timeout_s(topology)
         self._moments: tuple[Moment, ...] = failover_moments(topology, self.service)
         self._sample_faults: dict[tuple[str, str, tuple[str, ...]], Any] = {}
@@ -207,7 +207,7 @@ class ScheduleGenerator:
         seconds = min(stream.between(*self.profile.lasts), round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if ends_by_itself:
             fault = _with_parameter(fault, "seconds", seconds) or fault
-        stays = ends_after(fault) is None and self.profile.staying and stream.happens(self.profile.staying)
+        stays = own_duration_s(fault) is None and self.profile.staying and stream.happens(self.profile.staying)
         parameters = self._parameters(fault)
         on_active_node = self._retargeted_to_active_node(parameters, type(fault))
         # Some steps can only name the active node.
@@ -221,7 +221,7 @@ class ScheduleGenerator:
         try:
             action = Action.model_validate({"fault": name, "with": parameters, **timing,
                                             **({} if ends_by_itself or stays else {"for": seconds})})
-            is_retargeted = guided or SERVES_NOW in parameters.values()
+            is_retargeted = guided or ACTIVE_NODE_NOW in parameters.values()
             if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
                 return None
             return self._draft_of(action, length_s, drafts)
@@ -237,18 +237,18 @@ class ScheduleGenerator:
         """Return the node that takes over, if ``node`` will probably be down at that time and the action be skipped."""
         lost = next((draft.lost_nodes for draft in reversed(drafts) if draft.lost_nodes), frozenset())
         state = self._predict_state(timing.get("at"), timing.get("after"), drafts)
-        if state not in (State.FENCING, State.TAKING_OVER) or node not in (SERVES_NOW, *lost):
+        if state not in (State.FENCING, State.TAKING_OVER) or node not in (ACTIVE_NODE_NOW, *lost):
             return None
         return next((candidate for candidate in self.topology.preferred_nodes(self.service) if candidate not in lost), None)
 
     def _draft_of(self, action: Action, length_s: float, drafts: Sequence[_Draft]) -> _Draft:
         footprint = self.footprint(action, length_s)
-        impact = footprint.costs[0]  # The impact if the service has not moved.
+        impact = footprint.impacts[0]  # The impact if the service has not moved.
         lost_nodes = (impact.lost | self._survival.victims(impact)) & set(self.topology.service_nodes)
         return _Draft(action, footprint, self._predict_hit(action, footprint, drafts), lost_nodes)
 
     def _has_step(self, name: str, parameters: dict[str, Any]) -> bool:
-        return self._step_writer.says(Action.model_construct(fault=name, parameters=parameters)) is not None
+        return self._step_writer.injection_step(Action.model_construct(fault=name, parameters=parameters)) is not None
 
     def _parameters(self, fault: Any) -> dict[str, Any]:
         """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in the topology's order.
@@ -286,12 +286,12 @@ class ScheduleGenerator:
         nodes = self.topology.preferred_nodes(self.service)
         for name, kind in types_of(cls).items():
             if kind is NODE and parameters.get(name) in nodes:
-                return parameters | {name: SERVES_NOW}
+                return parameters | {name: ACTIVE_NODE_NOW}
         return parameters
 
     # Impact and compatibility.
 
-    def footprint(self, action: Action, length_s: float) -> Taken:
+    def footprint(self, action: Action, length_s: float) -> Footprint:
         """Return the impact of ``action`` in a schedule of ``length_s`` seconds.
 
         An action that waits for a moment is assumed to be active throughout.
@@ -302,26 +302,26 @@ class ScheduleGenerator:
         impacts, claims = self._impacts_and_claims(action)
         is_admin = family(action.fault) == "administration"
         if action.at is None:
-            return Taken(0.0, length_s, math.inf, impacts, claims, is_admin)
+            return Footprint(0.0, length_s, math.inf, impacts, claims, is_admin)
         seconds = action.lasts if action.lasts is not None else self._ends_after(action)
         end_s = max(length_s, action.at) if seconds is None else action.at + seconds
-        return Taken(action.at, end_s, self._survival.over(end_s, impacts), impacts, claims, is_admin)
+        return Footprint(action.at, end_s, self._survival.recovered_s(end_s, impacts), impacts, claims, is_admin)
 
     def _faults(self, action: Action) -> list[Any]:
         node_by_role = roles(self.topology, self.service, self.topology.preferred_nodes(self.service)[0])
 
         def node_of(serving: str) -> Callable[[str], str]:
             def name(text: str) -> str:
-                if text == SERVES_NOW:
+                if text == ACTIVE_NODE_NOW:
                     return serving
                 return node_by_role.get(text, text.removeprefix("node "))
             return name
-        follows_service = SERVES_NOW in action.parameters.values()
+        follows_service = ACTIVE_NODE_NOW in action.parameters.values()
         possible_active_nodes = self.topology.preferred_nodes(self.service) if follows_service else ("",)
-        return [make_fault(action.fault, **resolved(action.fault, action.parameters, node_of(node))) for node in possible_active_nodes]
+        return [make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of(node))) for node in possible_active_nodes]
 
     def _ends_after(self, action: Action) -> float | None:
-        return ends_after(self._faults(action)[0])  # The duration does not depend on the target.
+        return own_duration_s(self._faults(action)[0])  # The duration does not depend on the target.
 
     def _impacts_and_claims(self, action: Action) -> tuple[tuple, frozenset]:
         key = f"{action.fault} {action.parameters}"
@@ -332,42 +332,42 @@ class ScheduleGenerator:
                 frozenset((claim.resource, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)))
         return self._impact_cache[key]
 
-    def _is_compatible(self, footprint: Taken, others: Sequence[Taken]) -> bool:
+    def _is_compatible(self, footprint: Footprint, others: Sequence[Footprint]) -> bool:
         """Return whether the profile allows an action with ``footprint`` in addition to ``others``."""
         overlapping = [other for other in others if other.overlaps(footprint)]
         # The time of an anchored action is unknown, so it is counted only against other anchored actions.
-        same_timing = [other for other in others if math.isinf(other.over) is math.isinf(footprint.over)]
-        if sum(other.begin < footprint.end and footprint.begin < other.end for other in same_timing) >= self.profile.at_once:
+        same_timing = [other for other in others if math.isinf(other.recovered_s) is math.isinf(footprint.recovered_s)]
+        if sum(other.begin_s < footprint.end_s and footprint.begin_s < other.end_s for other in same_timing) >= self.profile.at_once:
             return False
         if any(footprint.clashes(other) for other in others):
             return False
         if self.profile.ground == "survivable":
-            return self._survival.bears([footprint, *overlapping])
+            return self._survival.is_survivable([footprint, *overlapping])
         if self.profile.ground == "maintenance":
             if footprint.is_admin:
-                return self._survival.bears([footprint, *(other for other in overlapping if other.is_admin)])
+                return self._survival.is_survivable([footprint, *(other for other in overlapping if other.is_admin)])
             return all(other.is_admin for other in overlapping)
         return True
 
-    def _predict_hit(self, action: Action, footprint: Taken, drafts: Sequence[_Draft]) -> Hit:
+    def _predict_hit(self, action: Action, footprint: Footprint, drafts: Sequence[_Draft]) -> Hit:
         """Predict the situation in which ``action`` will be injected."""
         key = f"{action.fault} {action.parameters}"
         if key not in self._role_of:
             self._role_of[key] = self._predict_role(action)
         concurrent_faults = tuple(sorted({other.action.fault for other in drafts
                                if other.action.at is not None and action.at is not None
-                               and other.footprint.begin <= action.at < other.footprint.end}))
+                               and other.footprint.begin_s <= action.at < other.footprint.end_s}))
         return Hit(self._predict_state(action.at, action.after, drafts), action.fault, self._role_of[key], concurrent_faults,
                    tuple((other.hit.fault, other.hit.role) for other in drafts))
 
     def _predict_state(self, at_s: float | None, after: str | None, drafts: Sequence[_Draft]) -> State:
         if at_s is None:
             return next((moment.state for moment in self._moments if moment.text == after), State.STEADY)
-        losses = [draft for draft in drafts if draft.lost_nodes and draft.footprint.begin <= at_s < draft.footprint.over
+        losses = [draft for draft in drafts if draft.lost_nodes and draft.footprint.begin_s <= at_s < draft.footprint.recovered_s
                  and draft.action.at is not None]
         if not losses:
             return State.STEADY
-        since_s = at_s - max(draft.footprint.begin for draft in losses)
+        since_s = at_s - max(draft.footprint.begin_s for draft in losses)
         if since_s < self._detection_s:
             return State.DETECTING
         since_s -= self._detection_s
@@ -379,7 +379,7 @@ class ScheduleGenerator:
         """Predict the role of the action's first target."""
         if part := affected_part_of(action.fault):
             return part
-        if SERVES_NOW in action.parameters.values():
+        if ACTIVE_NODE_NOW in action.parameters.values():
             return "serves"
         targets = [node for fault in self._faults(action) for node in fault.targets]
         if not targets:

@@ -12,7 +12,7 @@ from statistics import fmean
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
 from fenceline.chaos.schedule import Schedule
-from fenceline.chaos.states import State, course_key
+from fenceline.chaos.states import State, sequence_key
 
 #: The share of mutated schedules, once fresh schedules no longer find new state sequences.
 MUTATED_SHARE = 0.5
@@ -88,7 +88,7 @@ class Guide:
             self._count(hit, 1)
         if not states:
             return False
-        key = course_key(states)
+        key = sequence_key(states)
         self._sequence_counts[key] += 1
         if self._sequence_counts[key] > 1:
             return False

@@ -126,7 +126,7 @@ def run(args: argparse.Namespace) -> int:
         if not outcomes:
             raise
         say(error.message)
-    for line in soak.told() if soak else ():
+    for line in soak.trends() if soak else ():
         print(line)
     return _exit_status(told(outcomes), status)
 
@@ -162,18 +162,18 @@ def looked_at(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
         say(f"the soak ends after {hours:.2f} h: the cluster "
             f"{'was rebuilt' if pool.cluster else 'could not be kept'}: {outcome.verdict}: {outcome.reason}")
         return False
-    for problem in soak.take(pool.cluster, hours, outcome.failovers_s):
+    for problem in soak.sample(pool.cluster, hours, outcome.failovers_s):
         say(f"not looked at: {problem}")
     return True
 
 
 def replay(args: argparse.Namespace) -> int:
     """Plays a schedule again, so many times."""
-    from fenceline.chaos.schedule import check, topology_of
+    from fenceline.chaos.schedule import check_schedule, topology_of
     from fenceline.report.history import NAME
 
     project, schedule = current_project(), schedule_in(args.schedule)
-    check(schedule, topology_of(schedule, project.topologies), args.schedule)
+    check_schedule(schedule, topology_of(schedule, project.topologies), args.schedule)
     folder, outcomes, status = base_of(project, args.output, "replay"), [], 0
     try:
         with on_stage(folder, project, args.driver or schedule.driver, args.libvirt_uri,
@@ -195,7 +195,7 @@ def schedule_in(name: str) -> Schedule:
         ProjectError: the user stands in the run folder, outside any project.
         TopologyError: its topology is missing, or lies outside the folders that the user named.
     """
-    from fenceline.chaos.retold import schedule_of_run
+    from fenceline.chaos.run_to_schedule import schedule_of_run
     from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
     from fenceline.model.run_folder import run_file
 
@@ -269,14 +269,14 @@ def shrink(args: argparse.Namespace) -> int:
 
     from fenceline.chaos.anchoring import moments_before
     from fenceline.chaos.feature_writer import FailingSchedule, feature_text
-    from fenceline.chaos.schedule import SCHEDULE, check, dump_schedule, topology_of
+    from fenceline.chaos.schedule import SCHEDULE, check_schedule, dump_schedule, topology_of
     from fenceline.chaos.shrink import Shrinker
     from fenceline.machines.drivers import is_repeatable
     from fenceline.report.history import NAME
 
     project, schedule = current_project(), schedule_in(args.schedule)
     topology = topology_of(schedule, project.topologies)
-    check(schedule, topology, args.schedule)
+    check_schedule(schedule, topology, args.schedule)
     folder = base_of(project, args.output, "shrink")
     until = HOST_CLOCK.now() + args.time
     driver = args.driver or schedule.driver
@@ -289,19 +289,19 @@ def shrink(args: argparse.Namespace) -> int:
                           times).shrink(schedule, args.promise)
     feature = Path(args.feature) if args.feature else folder / "found.feature"
     notes = [f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(shrunk.schedule.actions)} in "
-             f"{shrunk.runs} runs" + (", ended by the bound on time" if shrunk.ended else "")]
-    text = feature_text(FailingSchedule(shrunk.schedule, shrunk.promise, str(shrunk.after)), topology, notes)
+             f"{shrunk.runs} runs" + (", ended by the bound on time" if shrunk.timed_out else "")]
+    text = feature_text(FailingSchedule(shrunk.schedule, shrunk.invariant, str(shrunk.after)), topology, notes)
     try:
         (folder / SCHEDULE).write_text(dump_schedule(shrunk.schedule))
         feature.parent.mkdir(parents=True, exist_ok=True)
         feature.write_text(text)
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; name another place with --output or --feature") from error
-    print(f"{shrunk.promise} breaks in {shrunk.before} runs of {len(schedule.actions)} actions, and in {shrunk.after} "
+    print(f"{shrunk.invariant} breaks in {shrunk.before} runs of {len(schedule.actions)} actions, and in {shrunk.after} "
           f"of {len(shrunk.schedule.actions)}:")
     print("\n".join(f"  {action}" for action in shrunk.schedule.actions))
-    if shrunk.last is not None:
-        print(f"last run folder: {shrunk.last.folder}")
+    if shrunk.last_failure is not None:
+        print(f"last run folder: {shrunk.last_failure.folder}")
     print(folder / SCHEDULE)
     print(feature)
     return PROMISE_BROKE

@@ -19,7 +19,7 @@ from fenceline.core.project import current_project
 
 def certificates(args: argparse.Namespace) -> int:
     """Create the TLS certificates of a fleet."""
-    from fenceline.chaos.tls import CA_FILE, ROLES, create_certificates
+    from fenceline.chaos.workers.tls import CA_FILE, ROLES, create_certificates
 
     create_certificates(args.folder, args.days)
     print(f"created in {args.folder}; copy each host only the files of its role:")
@@ -30,8 +30,8 @@ def certificates(args: argparse.Namespace) -> int:
 
 def scheduler(args: argparse.Namespace) -> int:
     """Run the scheduler of a fleet until Ctrl-C."""
-    from fenceline.chaos.fleet import distributed
-    from fenceline.chaos.tls import endpoint
+    from fenceline.chaos.workers.fleet import distributed
+    from fenceline.chaos.workers.tls import endpoint
 
     package = distributed()
     where = endpoint(args.address, args.certificates, "scheduler")
@@ -50,14 +50,14 @@ def scheduler(args: argparse.Namespace) -> int:
 
 def worker(args: argparse.Namespace) -> int:
     """Run the jobs of a scheduler until Ctrl-C, or those that come by a pipe until it is closed."""
-    from fenceline.chaos.fleet import CLUSTER, close_here, distributed, open_here, unreachable
-    from fenceline.chaos.hypervisor import BY_PIPE
+    from fenceline.chaos.workers.fleet import CLUSTER, stop_worker, distributed, start_worker, unreachable
+    from fenceline.chaos.workers.ssh import STDIN
     from fenceline.chaos.workers.identity import identity
-    from fenceline.chaos.tls import endpoint
-    from fenceline.chaos.worker import worker_command
+    from fenceline.chaos.workers.tls import endpoint
+    from fenceline.chaos.workers.process import worker_command
     from fenceline.report.history import NAME
 
-    if args.scheduler == BY_PIPE:
+    if args.scheduler == STDIN:
         return _serve_pipe()
     package = distributed()
     where = endpoint(args.scheduler, args.certificates, "worker")
@@ -66,7 +66,7 @@ def worker(args: argparse.Namespace) -> int:
     except (OSError, ValueError) as error:
         raise unreachable(args.scheduler, error) from error
     _prepare_host()
-    open_here(identity(), worker_command(args.driver, current_project().runs.parent / NAME), args.clusters)
+    start_worker(identity(), worker_command(args.driver, current_project().runs.parent / NAME), args.clusters)
 
     async def serve() -> None:
         # A worker listens too. Without TLS it must do so on loopback only.
@@ -83,12 +83,12 @@ def worker(args: argparse.Namespace) -> int:
     except (OSError, RuntimeError, ValueError) as error:
         raise unreachable(args.scheduler, error) from error
     finally:
-        close_here()
+        stop_worker()
     return 0
 
 
 def _serve_pipe() -> int:
-    from fenceline.chaos.hypervisor import serve
+    from fenceline.chaos.workers.ssh import serve
     from fenceline.chaos.workers.identity import identity
 
     answers = os.fdopen(os.dup(1), "w")

@@ -34,7 +34,7 @@ def nightly(args: argparse.Namespace) -> int:
     from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.plan import load_plan
-    from fenceline.chaos.worker import worker_command
+    from fenceline.chaos.workers.process import worker_command
     from fenceline.report.history import NAME
 
     project, plan = current_project(), load_plan(args.plan)
@@ -50,7 +50,7 @@ def nightly(args: argparse.Namespace) -> int:
     ledger = CampaignStore(folder, plan)
     ledger.check(project.topologies)
     if args.scheduler:
-        from fenceline.chaos.fleet import Fleet
+        from fenceline.chaos.workers.fleet import Fleet
         from fenceline.chaos.workers.identity import identity
         crew = Fleet(args.scheduler, identity(), say, certificates=args.certificates)
     else:

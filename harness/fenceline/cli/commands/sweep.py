@@ -29,7 +29,7 @@ def sweep(args: argparse.Namespace) -> int:
     from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.sweep import Sweep, cases_of
-    from fenceline.chaos.worker import worker_command
+    from fenceline.chaos.workers.process import worker_command
     from fenceline.model.verdict import Verdict
     from fenceline.report.history import NAME
 
@@ -55,7 +55,7 @@ def sweep(args: argparse.Namespace) -> int:
         if first.failed:
             say(f"without a second fault {first.broken[0]} breaks already: {first.folder}")
         found, cases = cases_of(plan, first, topology)
-        say(f"{len(found)} points between {found[0].at:.3f} s and {found[-1].at:.3f} s, {len(cases)} runs")
+        say(f"{len(found)} points between {found[0].at_s:.3f} s and {found[-1].at_s:.3f} s, {len(cases)} runs")
         rest = campaign(episodes=1 + len(cases))
         rest.cases = cases
         rest.run()
@@ -91,8 +91,8 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
     Raises:
         ScheduleError: it makes no sense there.
     """
-    from fenceline.chaos.schedule import check, topology_of
-    from fenceline.chaos.sweep import EACH, SweepPlan, fits
+    from fenceline.chaos.schedule import check_schedule, topology_of
+    from fenceline.chaos.sweep import EACH, SweepPlan, check_sweep
     from fenceline.machines.drivers import repeatable_driver
 
     base = schedule_in(args.schedule).model_copy(
@@ -108,8 +108,8 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
                      args.time)
     if not base.actions:
         raise ScheduleError(f"{args.schedule}: it has no action: there is no fail-over to sweep over")
-    check(base, topology, args.schedule)
-    fits(plan, topology)
+    check_schedule(base, topology, args.schedule)
+    check_sweep(plan, topology)
     return plan, topology
 
 
@@ -123,7 +123,7 @@ def _report(folder: Path, plan: SweepPlan, topology: Topology, found: list[Point
     for number, text in features_of(plan, cases, outcomes, topology):
         path = replace_file(folder / f"found-{number:05d}.feature", text)
         point = cases[number - 1][0]
-        print(f"{outcomes[number].broken[0]}: {point.at:.6f} s, after {point.what}: {outcomes[number].reason}\n"
+        print(f"{outcomes[number].broken[0]}: {point.at_s:.6f} s, after {point.description}: {outcomes[number].reason}\n"
               f"    {outcomes[number].folder}\n    {path}")
     counts = {str(verdict): sum(one.verdict is verdict for number, one in outcomes.items() if number)
               for verdict in Verdict}

@@ -1,9 +1,7 @@
-"""``pytest --fenceline-scheduler``: the scenarios of a session on many hypervisors, by the fleet that chaos has too; or
-on one that SSH leads to (``fenceline.chaos.hypervisor``).
+"""Runs the scenarios of a pytest session on a fleet, or on one host over SSH.
 
-Scenarios of one feature file stay together, a few at a time: they can use one cluster after the other. A worker gets
-the project's texts (features, topologies, conftest, settings), runs pytest on them, and gives back pytest's reports,
-the run folders and Allure's results.
+Scenarios of one feature file are sent in small batches, so that they can share a cluster. A worker gets the project's
+text files and runs pytest on them. It returns pytest's reports, the run folders and the Allure results.
 """
 
 from __future__ import annotations
@@ -24,10 +22,10 @@ from typing import Annotated, Any, Literal
 import pytest
 from pydantic import AfterValidator, BaseModel, Field, ValidationError
 
-from fenceline.chaos.archive import BadArchiveError, packed, unpack
+from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
 from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
-from fenceline.chaos.fleet import is_cancelled, running_job
-from fenceline.chaos.worker_answer import PYTEST_ORIGIN, redraw_page
+from fenceline.chaos.workers.fleet import is_cancelled, running_job
+from fenceline.chaos.workers.answer import PYTEST_ORIGIN, redraw_page
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError
@@ -39,52 +37,52 @@ from fenceline.report.untrusted import import_allure_results, printable
 from fenceline.scenario.featurefile import FeatureFile
 from fenceline.scenario.shown import FIGURES
 
-#: So many scenarios at the most are given to a worker at once: what is lost with it is run again.
-TOGETHER = 6
-#: So long (s) a scenario may take, on average of those that are given together, before its worker's pytest is ended.
-_SCENARIO_WITHIN = 900.0
-#: Where the pytest on a worker writes its reports (``told``).
-_REPORTS = "FENCELINE_REPORTS"
-#: Endings and names of the files that a project's scenarios may need; what else there is stays where it is.
-_TEXTS = (".feature", ".yaml", ".yml", ".py", ".ini", ".toml", ".cfg", ".conf", ".xml", ".sh", ".txt")
-_NOT_OURS = ("reports", "node_modules", "__pycache__", "build", "dist", "allure-results")
+#: The maximum number of scenarios in one job. A job is repeated if its worker is lost.
+BATCH_SIZE = 6
+#: A job's timeout is this times the number of its scenarios.
+_SCENARIO_TIMEOUT_S = 900.0
+#: The environment variable that names the file to which a worker's pytest writes its reports.
+_REPORTS_VARIABLE = "FENCELINE_REPORTS"
+#: Only files with these suffixes are sent.
+_SENT_SUFFIXES = (".feature", ".yaml", ".yml", ".py", ".ini", ".toml", ".cfg", ".conf", ".xml", ".sh", ".txt")
+_SKIPPED_FOLDERS = ("reports", "node_modules", "__pycache__", "build", "dist", "allure-results")
 #: A folder with one of these files is a virtual environment, a run or a campaign.
-_NOT_OURS_MARKS = ("pyvenv.cfg", "run.json", "campaign.sqlite")
+_SKIPPED_FOLDER_MARKS = ("pyvenv.cfg", "run.json", "campaign.sqlite")
 #: `fenceline adopt` keeps the source configuration, with its passwords, in this folder, beside one of these.
 _CONFIG, _ADOPTED_MARKS = "config", ("adopted", "adoption.json", "adoption.md")
-_LARGEST = 1 << 20  # bytes of such a file
+_MAX_FILE_BYTES = 1 << 20
 
 
-# -- on a hypervisor -------------------------------------------------------------------------------------------
+# On a worker's host.
 
 
-def run_here(order: dict[str, Any], output: int | None = None) -> dict[str, str]:
-    """Run the scenarios of a job of ``spread`` and return the answer that ``worker_answer.receive`` takes.
+def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str, str]:
+    """Run the scenarios of a job from ``run_remotely`` and return the answer that ``answer.receive`` takes.
 
     Args:
-        order: The job.
+        job: The job. Its "schedule" is JSON with the project, the scenarios and pytest's options.
         output: A descriptor for pytest's output. Without one, the end of the output is part of the answer.
     """
-    job, session = json.loads(order["schedule"]), order.get("session", "")
+    request, session = json.loads(job["schedule"]), job.get("session", "")
     if is_cancelled(session):
         return {"error": "it was cancelled"}
     try:
         with running_job(), tempfile.TemporaryDirectory(prefix="fenceline-features-") as base:
-            project, left, reports, log = (Path(base) / name for name in ("project", "left", "reports", "output"))
-            unpack(job["project"], project)
-            left.mkdir()
-            words = [sys.executable, "-m", "pytest", "-p", __name__, "-p", "no:cacheprovider", f"--rootdir={project}",
-                     f"--fenceline-runs-dir={left / 'runs'}", f"--fenceline-history={Path(base) / 'history.sqlite'}",
-                     *job["options"], *([f"--alluredir={left / 'allure'}"] if job["allure"] else []), *job["scenarios"]]
+            project, results, reports, log = (Path(base) / name for name in ("project", "left", "reports", "output"))
+            unpack(request["project"], project)
+            results.mkdir()
+            command = [sys.executable, "-m", "pytest", "-p", __name__, "-p", "no:cacheprovider", f"--rootdir={project}",
+                     f"--fenceline-runs-dir={results / 'runs'}", f"--fenceline-history={Path(base) / 'history.sqlite'}",
+                     *request["options"], *([f"--alluredir={results / 'allure'}"] if request["allure"] else []), *request["scenarios"]]
             with log.open("wb") as file:
-                process = subprocess.Popen(words, cwd=project, stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT,
+                process = subprocess.Popen(command, cwd=project, stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT,
                                            stdout=file if output is None else output,
-                                           env={**os.environ, _REPORTS: str(reports)})
-            note = _wait_for(process, order["within"], session)
+                                           env={**os.environ, _REPORTS_VARIABLE: str(reports)})
+            note = _wait_for(process, job["within"], session)
             lines = reports.read_text().splitlines(keepends=True) if reports.exists() else []
             return {"outcome": json.dumps({"reports": [json.loads(line) for line in lines if line.endswith("\n")],
                                            "said": note + log.read_text(errors="replace")[-4000:]}),
-                    "folder": packed(left)}
+                    "folder": packed(results)}
     except (OSError, BadArchiveError) as error:
         return {"error": f"the worker failed: {error}"}
 
@@ -113,8 +111,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """On a worker, where this module is a plugin of pytest: each report as a line of JSON, at once."""
-    path = os.environ.get(_REPORTS)
+    """On a worker, where this module is a pytest plugin: append each report to a file as one line of JSON."""
+    path = os.environ.get(_REPORTS_VARIABLE)
     if path is not None:
         fields = {name: getattr(report, name) for name in ("nodeid", "when", "outcome", "sections", "duration")}
         fields |= {"longrepr": report.longrepr if isinstance(report.longrepr, tuple) else report.longreprtext,
@@ -124,7 +122,7 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
             file.write(json.dumps(fields, ensure_ascii=False).encode(errors="replace").decode() + "\n")
 
 
-# -- where pytest was called -----------------------------------------------------------------------------------
+# On the client.
 
 
 _Text = Annotated[str, AfterValidator(printable)]
@@ -163,7 +161,7 @@ class _Result(BaseModel):
     said: _Text
 
 
-def texts_of(root: Path) -> Iterator[Path]:
+def files_to_send(root: Path) -> Iterator[Path]:
     """Yield the files below ``root`` that its scenarios may need, relative to it.
 
     Left out are an adopted project's ``config/``, hidden files, keys, the output of earlier runs, and symbolic links
@@ -174,7 +172,7 @@ def texts_of(root: Path) -> Iterator[Path]:
     for folder, folders, files in os.walk(root):
         here = Path(folder)
         folders[:] = sorted(name for name in folders if _is_sent(here / name, root))
-        candidates += [here / name for name in sorted(files) if name.endswith(_TEXTS) and not name.startswith(".")]
+        candidates += [here / name for name in sorted(files) if name.endswith(_SENT_SUFFIXES) and not name.startswith(".")]
     texts = {path for path in candidates if not path.is_symlink() and _is_text(path)}
     yield from (path.relative_to(root) for path in candidates if Path(os.path.realpath(path)) in texts)
 
@@ -182,88 +180,95 @@ def texts_of(root: Path) -> Iterator[Path]:
 def _is_sent(folder: Path, root: Path) -> bool:
     if folder.name == _CONFIG:
         return folder.parent != root and not any((folder.parent / mark).exists() for mark in _ADOPTED_MARKS)
-    if folder.name.startswith(".") or folder.name in _NOT_OURS:
+    if folder.name.startswith(".") or folder.name in _SKIPPED_FOLDERS:
         return False
-    return not any(os.path.exists(folder / mark) for mark in _NOT_OURS_MARKS)
+    return not any(os.path.exists(folder / mark) for mark in _SKIPPED_FOLDER_MARKS)
 
 
 def _is_text(path: Path) -> bool:
-    if not path.is_file() or path.stat().st_size > _LARGEST:
+    if not path.is_file() or path.stat().st_size > _MAX_FILE_BYTES:
         return False
     return not path.read_bytes().lstrip().startswith(b"-----BEGIN ")  # PEM (RFC 7468), whatever the file is called
 
 
 def pack_project(root: Path) -> str:
-    """The texts of the project in ``root``, packed for a worker."""
-    return packed(root, texts_of(root))
+    """Return the text files of the project in ``root``, packed for a worker."""
+    return packed(root, files_to_send(root))
 
 
-def together(items: Sequence[pytest.Item]) -> Iterator[list[pytest.Item]]:
-    """``items`` as they are given to workers."""
+def batches(items: Sequence[pytest.Item]) -> Iterator[list[pytest.Item]]:
+    """Yield ``items`` in batches, each from one feature file."""
     for _, group in groupby(items, lambda item: item.parent.nodeid):
-        found = list(group)
-        for begin in range(0, len(found), TOGETHER):
-            yield found[begin:begin + TOGETHER]
+        scenarios = list(group)
+        for begin in range(0, len(scenarios), BATCH_SIZE):
+            yield scenarios[begin:begin + BATCH_SIZE]
 
 
-def spread(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str], runs: Path, allure: Path | None,
-           kept: Callable[[Path], None]) -> None:
-    """Runs ``items`` on the workers of ``fleet``, a ``Fleet`` or a ``Hypervisor``, and reports them as if they had run
-    here.
+def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str], runs: Path, allure: Path | None,
+           on_run_saved: Callable[[Path], None]) -> None:
+    """Run ``items`` on remote workers, and report them as if they had run here.
 
-    ``runs`` is where run folders go, each of which is told to ``kept``; ``allure`` where Allure's results do. ``fleet``
-    is closed at the end. After Ctrl-C, the scenarios that had finished are still reported.
+    After Ctrl-C, the scenarios that had finished are still reported.
+
+    Args:
+        fleet: A ``Fleet`` or an ``SshWorker``. It is closed at the end.
+        options: Further arguments for the workers' pytest.
+        runs: Where the run folders go.
+        allure: Where the Allure results go, if anywhere.
+        on_run_saved: Called with each run folder.
 
     Raises:
-        HostError: for too long there is no worker that fits; what ran is reported.
+        HostError: If there has been no eligible worker for too long. Finished scenarios are reported.
         DiskFullError: If there is no space for the results.
     """
-    waiting = list(together(items))
-    given: dict[int, list[pytest.Item]] = {}
+    waiting = list(batches(items))
+    submitted: dict[int, list[pytest.Item]] = {}
     with tempfile.TemporaryDirectory(prefix="fenceline-fleet-") as base:
-        def take(news: WorkerMessage, is_interrupted: bool = False) -> None:
+        def collect(message: WorkerMessage, is_interrupted: bool = False) -> None:
             with uninterrupted():
-                _take(given.pop(news.number), news, Path(base) / str(news.number), runs, allure, kept, is_interrupted)
+                _report_job(submitted.pop(message.number), message, Path(base) / str(message.number), runs, allure, on_run_saved, is_interrupted)
 
         try:
             project = pack_project(items[0].config.rootpath)
-            while waiting or given:
+            while waiting or submitted:
                 while waiting and fleet.free:
                     require_space(runs)
-                    number, some = len(items) - sum(map(len, waiting)), waiting.pop(0)
-                    given[number] = some
-                    job = {"scenarios": [item.nodeid for item in some], "options": list(options), "project": project,
+                    number, batch = len(items) - sum(map(len, waiting)), waiting.pop(0)
+                    submitted[number] = batch
+                    request = {"scenarios": [item.nodeid for item in batch], "options": list(options), "project": project,
                            "allure": allure is not None}
-                    fleet.give(0, Job(number, some[0].parent.nodeid, json.dumps(job), Path(base) / str(number),
-                                        PYTEST_ORIGIN, _SCENARIO_WITHIN * len(some)))
-                news = fleet.news(1.0)
-                if news is not None and news.number in given:
-                    take(news)
+                    fleet.give(0, Job(number, batch[0].parent.nodeid, json.dumps(request), Path(base) / str(number),
+                                        PYTEST_ORIGIN, _SCENARIO_TIMEOUT_S * len(batch)))
+                message = fleet.next_message(1.0)
+                if message is not None and message.number in submitted:
+                    collect(message)
                 if items[0].session.shouldfail:  # as many have failed as --maxfail allows
                     raise items[0].session.Failed(items[0].session.shouldfail)
         finally:
             with uninterrupted():
-                for news in fleet.close():
-                    if news.number in given:
-                        take(news, is_interrupted=True)
+                for message in fleet.close():
+                    if message.number in submitted:
+                        collect(message, is_interrupted=True)
 
 
-def _take(items: Sequence[pytest.Item], news: WorkerMessage, left: Path, runs: Path, allure: Path | None,
-          kept: Callable[[Path], None], is_interrupted: bool = False) -> None:
-    """Keep the files of a job, which are in ``left``, and report its ``items``; if it was interrupted, only those
-    that finished. A scenario whose files cannot be kept is BROKEN."""
+def _report_job(items: Sequence[pytest.Item], message: WorkerMessage, results: Path, runs: Path, allure: Path | None,
+          on_run_saved: Callable[[Path], None], is_interrupted: bool = False) -> None:
+    """Save a job's files from the folder ``results``, and report its ``items``.
+
+    Of an interrupted job, only finished items are reported. A scenario whose files cannot be saved is BROKEN.
+    """
     disk_full = None
     try:
-        result = _Result(said=news.text) if news.has_exited else _Result.model_validate_json(news.outcome)
+        result = _Result(said=message.text) if message.has_exited else _Result.model_validate_json(message.outcome)
         with reporting_full_disk(runs):
-            _keep_files(left, runs, allure, kept)
+            _keep_files(results, runs, allure, on_run_saved)
     except ValidationError:
         result = _Result(said="the worker's answer is malformed")
     except DiskFullError as error:
         result, disk_full = _Result(said=error.message), error
     except Exception as error:  # a worker's files may be malformed in any way
         result = _Result(said=f"its files can't be kept: {error!r}")
-    shutil.rmtree(left, ignore_errors=True)
+    shutil.rmtree(results, ignore_errors=True)
     for item in items:
         reports = [report.for_item(item) for report in result.reports if report.nodeid == item.nodeid]
         is_decided = any(report.when == "call" or not report.passed for report in reports)
@@ -281,10 +286,10 @@ def _take(items: Sequence[pytest.Item], news: WorkerMessage, left: Path, runs: P
         raise disk_full
 
 
-def _keep_files(left: Path, runs: Path, allure: Path | None, kept: Callable[[Path], None]) -> None:
+def _keep_files(results: Path, runs: Path, allure: Path | None, on_run_saved: Callable[[Path], None]) -> None:
     """Move a job's run folders and Allure results to their places. Nothing that is there already is replaced."""
     moved = {}
-    for source in sorted(path for path in (left / "runs").glob("*") if path.is_dir()):
+    for source in sorted(path for path in (results / "runs").glob("*") if path.is_dir()):
         names = (f"{source.name}-{number}" if number > 1 else source.name for number in count(1))
         target = next(runs / name for name in names if not os.path.lexists(runs / name))
         runs.mkdir(parents=True, exist_ok=True)
@@ -298,33 +303,33 @@ def _keep_files(left: Path, runs: Path, allure: Path | None, kept: Callable[[Pat
             raise
         moved[source.name] = target
         redraw_page(target)
-        kept(target)
+        on_run_saved(target)
     if allure is not None:
-        import_allure_results(left / "allure", allure, moved)
+        import_allure_results(results / "allure", allure, moved)
 
 
-class Spread:
-    """The plugin of a session whose scenarios run elsewhere, on the fleet that ``join`` makes; the rest runs here."""
+class RemoteScenarios:
+    """A pytest plugin that runs the session's scenarios on the fleet that ``connect`` returns. Other tests run here."""
 
-    def __init__(self, join: Callable[[], Any], options: Sequence[str], runs: Path, allure: Path | None,
-                 kept: Callable[[Path], None]) -> None:
-        self._join, self._options = join, options
-        self._runs, self._allure, self._kept = runs, allure, kept
+    def __init__(self, connect: Callable[[], Any], options: Sequence[str], runs: Path, allure: Path | None,
+                 on_run_saved: Callable[[Path], None]) -> None:
+        self._connect, self._options = connect, options
+        self._runs, self._allure, self._on_run_saved = runs, allure, on_run_saved
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtestloop(self, session: pytest.Session) -> Iterator[object]:
         items = list(session.items)
-        ours = [item for item in items if isinstance(item.parent, FeatureFile)]
-        if session.config.option.collectonly or not ours:
+        scenarios = [item for item in items if isinstance(item.parent, FeatureFile)]
+        if session.config.option.collectonly or not scenarios:
             return (yield)
-        session.items[:] = [item for item in items if item not in ours]
+        session.items[:] = [item for item in items if item not in scenarios]
         try:
             result = yield
         finally:
             session.items[:] = items
         try:
             with reporting_full_disk(self._runs):
-                spread(ours, self._join(), self._options, self._runs, self._allure, self._kept)
+                run_remotely(scenarios, self._connect(), self._options, self._runs, self._allure, self._on_run_saved)
         except DiskFullError as error:
             session.shouldfail = f"fenceline: {error}"
             raise session.Failed(session.shouldfail) from error

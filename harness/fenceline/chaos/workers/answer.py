@@ -6,7 +6,7 @@ import contextlib
 import re
 from pathlib import Path
 
-from fenceline.chaos.archive import BadArchiveError, unpack
+from fenceline.chaos.workers.archive import BadArchiveError, unpack
 from fenceline.chaos.workers.pool import WorkerMessage, Job
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.paths import replace_file
@@ -18,33 +18,33 @@ PYTEST_ORIGIN = "pytest"
 _DATA_FILE = re.compile(r"[^.]*|.*\.(jsonl?|yaml|log|csv|png|pcap\d*)|(?!test).*\.txt")
 
 
-def failure(order: Job, reason: str) -> WorkerMessage:
-    """Return the message that ``order`` has no result. Unlike a crash of a local worker, it never ends a campaign."""
-    return WorkerMessage(0, order.number, text=printable(reason[:2000]), has_exited=True, hung=True)
+def failure(job: Job, reason: str) -> WorkerMessage:
+    """Return the message that ``job`` has no result. Unlike a crash of a local worker, it never ends a campaign."""
+    return WorkerMessage(0, job.number, text=printable(reason[:2000]), has_exited=True, hung=True)
 
 
-def receive(answer: object, order: Job) -> WorkerMessage:
-    """Unpack a worker's ``answer`` into ``order.folder`` and return its outcome, as text that is still unchecked.
+def receive(answer: object, job: Job) -> WorkerMessage:
+    """Unpack a worker's ``answer`` into ``job.folder`` and return its outcome, as text that is still unchecked.
 
     Args:
         answer: ``{"outcome": TEXT, "folder": ARCHIVE}``, or ``{"error": TEXT}``. Anything else is a ``failure``.
-        order: The job that was answered.
+        job: The job that was answered.
 
     Raises:
         DiskFullError: If this host has no space for the folder.
     """
     match answer:
         case {"error": str(reason)}:
-            return failure(order, reason)
+            return failure(job, reason)
         case {"outcome": str(outcome), "folder": str(archive)} if outcome:
             try:
-                with reporting_full_disk(order.folder):
-                    unpack(archive, order.folder)
-                    _disarm(order.folder, has_allure_results=order.origin == PYTEST_ORIGIN)
+                with reporting_full_disk(job.folder):
+                    unpack(archive, job.folder)
+                    _disarm(job.folder, has_allure_results=job.origin == PYTEST_ORIGIN)
             except (BadArchiveError, OSError) as error:
-                return failure(order, f"what came back can't be kept: {error}")
-            return WorkerMessage(0, order.number, outcome=outcome)
-    return failure(order, "the worker's answer is malformed")
+                return failure(job, f"the worker's files cannot be saved: {error}")
+            return WorkerMessage(0, job.number, outcome=outcome)
+    return failure(job, "the worker's answer is malformed")
 
 
 def _disarm(folder: Path, has_allure_results: bool) -> None:

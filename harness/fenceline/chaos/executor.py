@@ -1,0 +1,258 @@
+"""Executes a schedule on a scenario's cluster, with one thread for each action.
+
+An action that is impossible at its time is skipped, for example if its target is powered off. Skipped actions and
+faults without effect are recorded in the event log.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.profile import PROFILES, load_profile
+from fenceline.chaos.schedule import (
+    SCHEDULE,
+    ACTIVE_NODE_NOW,
+    Action,
+    Schedule,
+    dump_schedule,
+    own_duration_s,
+    resolve_roles,
+    service_of,
+)
+from fenceline.chaos.states import StateTracker, track_states
+from fenceline.core.clock import Flag, Task
+from fenceline.core.errors import ClusterError, FaultError, FencelineError
+from fenceline.core.project import current_project
+from fenceline.faults import ActiveFault, make_fault
+from fenceline.faults.requirements import unmet_requirements, local_environment
+from fenceline.model.event import Event
+from fenceline.scenario.anchors import Anchored, moment
+from fenceline.scenario.scene import ScenarioContext
+
+#: How long the last actions may take to end. Healing may have to wait for a boot, and be repeated. Emulated machines
+#: get longer.
+_STOP_TIMEOUT_S = 240.0
+#: Returns why this host cannot inject the fault of that name, or None if it can.
+UnsupportedReason = Callable[[str], str | None]
+
+
+def _always_supported(fault: str) -> str | None:
+    return None
+
+
+@dataclass
+class ScheduleExecutor:
+    """Executes ``schedule`` on the cluster of ``context``.
+
+    Attributes:
+        heals_all: Whether faults without a duration are healed when the schedule ends. Otherwise they stay active until
+            the scenario ends.
+        confirmed: The number of faults that have taken effect.
+    """
+
+    context: ScenarioContext
+    schedule: Schedule
+    unsupported_reason: UnsupportedReason = _always_supported
+    heals_all: bool = False
+    confirmed: int = 0
+    tracker: StateTracker = field(init=False)
+    _finished: Flag = field(init=False)
+    _should_heal: bool = True
+    _lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def __post_init__(self) -> None:
+        self.tracker = StateTracker(self.context.cluster.topology)
+        self._finished = Flag(self.context.clock)
+
+    def run(self) -> StateTracker:
+        """Execute all actions, and return the tracker with the states that the cluster went through.
+
+        Raises:
+            ClusterError: If an action did not end in time.
+        """
+        log, schedule = self.context.run.log, self.schedule
+        start_ns = log.record("scenario", None, "chaos", {
+            "schedule": schedule.key, "seed": schedule.seed, "profile": schedule.profile, "ground": schedule.ground,
+            "actions": len(schedule.actions)}).t_ns
+        with self._lock:
+            self.tracker = track_states(log.events(), self.context.cluster.topology)
+            log.listeners.append(self._on_event)
+        armed: list[Anchored] = []
+        threads: list[Task] = []
+        try:
+            for number, action in enumerate(schedule.actions):
+                if action.after is not None:
+                    armed.append(self._arm(number, action))
+                else:
+                    threads.append(self._start_timed(number, action, start_ns))
+            self._wait(threads, armed, start_ns)
+        except KeyboardInterrupt:
+            self._should_heal = False  # The cluster is about to be removed, so healing would only waste time.
+            raise
+        finally:
+            self._finished.set()
+            self._stop(threads, armed)
+            with contextlib.suppress(ValueError):
+                log.listeners.remove(self._on_event)
+        log.record("scenario", None, "chaos.end", {"course": self.tracker.states})
+        self.context.moments.fault_now()
+        return self.tracker
+
+    def _on_event(self, event: Event) -> None:
+        with self._lock:
+            self.tracker.add_event(event)
+
+    # -- threads -------------------------------------------------------------------------------------------
+
+    def _start_timed(self, number: int, action: Action, start_ns: int) -> Task:
+        def run() -> None:
+            if not self._finished.wait(max(0.0, action.at - (self.context.clock.now_ns() - start_ns) / 1e9)):
+                self._execute_guarded(number, action)
+        return Task(self.context.clock, run, str(action))
+
+    def _arm(self, number: int, action: Action) -> Anchored:
+        return Anchored(self.context.run.log, moment(action.after, self._resolve_node), action.delay,
+                        lambda: self._execute_guarded(number, action), str(action))
+
+    def _wait(self, threads: list[Task], armed: list[Anchored], start_ns: int) -> None:
+        """Wait until all actions are done, or the schedule's length is over."""
+        def remaining_s() -> float:
+            return max(0.0, self.schedule.length - (self.context.clock.now_ns() - start_ns) / 1e9)
+        for thread in threads:
+            thread.join(remaining_s())
+        for anchored in armed:
+            with contextlib.suppress(FaultError):  # Its moment may never come.
+                anchored.wait(remaining_s())
+        if self.schedule.stays:
+            self.context.clock.sleep(remaining_s())
+
+    def _stop(self, threads: list[Task], armed: list[Anchored]) -> None:
+        cluster = self.context.cluster
+        extra_times_s = [active.fault.heals_within(cluster) for active in cluster.faults.active
+                if hasattr(active.fault, "heals_within")]
+        deadline_ns = self.context.clock.now_ns() + round((_STOP_TIMEOUT_S * cluster.driver.slowdown + sum(extra_times_s)) * 1e9)
+
+        def remaining_s() -> float:
+            return max(0.0, (deadline_ns - self.context.clock.now_ns()) / 1e9)
+        for anchored in armed:
+            anchored.disarm(remaining_s())
+        for thread in threads:
+            thread.join(remaining_s())
+        hung = [thread.name for thread in threads if thread.is_alive]
+        if hung:
+            raise ClusterError(f"an action of the schedule did not end: {'; '.join(hung)}")
+
+    def _execute_guarded(self, number: int, action: Action) -> None:
+        try:
+            self._execute(number, action)
+        except Exception as error:  # An error must not vanish with its thread.
+            self.context.run.broken(error)
+
+    # -- one action ----------------------------------------------------------------------------------------
+
+    def _execute(self, number: int, action: Action) -> None:
+        fault, reason = self._prepare(action)
+        if fault is None:
+            self.context.run.log.record("scenario", None, "chaos.skipped", {
+                "number": number, "fault": action.fault, "reason": reason})
+            self.context.say(f"  {action.fault}: skipped: {reason}")
+            return
+        active = self._inject(number, action, fault)
+        if active is None:
+            return
+        seconds = action.lasts if action.lasts is not None else own_duration_s(fault)
+        if seconds is None and not self.heals_all:
+            return
+        self._finished.wait(self.schedule.length if seconds is None else seconds)
+        if not self._should_heal:
+            return
+        try:
+            self.context.cluster.faults.heal(active)
+        except FencelineError as error:  # It is logged, and healing is tried again at the end.
+            self.context.say(f"  {action.fault}: not healed yet: {error.message}")
+
+    def _prepare(self, action: Action) -> tuple[Any | None, str]:
+        """Return (the fault of ``action`` with its roles resolved, ""), or (None, why it is skipped)."""
+        cluster = self.context.cluster
+        try:
+            fault = make_fault(action.fault, **resolve_roles(action.fault, action.parameters, self._resolve_node))
+        except FencelineError as error:
+            return None, error.message
+        reason = self.unsupported_reason(action.fault) or cluster.faults.refusal_reason(fault)
+        off = [node for node in fault.targets if node in cluster.machines and not cluster.is_running(node)]
+        if reason is None and off:
+            reason = f"{', '.join(off)} is not running"
+        if reason is None and getattr(fault, "on_serving", None) is False:
+            serving = self._active_node(getattr(fault, "service", self._service))
+            reason = f"{serving} is already the active node" if serving in fault.targets else None
+        return (None, reason) if reason else (fault, "")
+
+    def _resolve_node(self, text: str) -> str:
+        if text != ACTIVE_NODE_NOW:
+            name = text.removeprefix("node ")
+            return name if name in self.context.cluster.topology.nodes else self.context.node(text)
+        active_node = self._active_node(self._service)
+        if active_node is None:
+            raise FaultError(f"no node is running {self._service} now")
+        return active_node
+
+    @property
+    def _service(self) -> str:
+        return service_of(self.context.cluster.topology, self.schedule.service)
+
+    def _active_node(self, service: str) -> str | None:
+        with self._lock:
+            return self.tracker.active_node(service)
+
+    def _inject(self, number: int, action: Action, fault: Any) -> ActiveFault | None:
+        """Inject ``fault`` and return it. If it has no effect, undo it and return None."""
+        faults = self.context.cluster.faults
+        earlier_ids = [active.id for active in faults.active]
+        self._record_hit(number, action, fault)
+        self.context.say(f"  {action.fault} {' '.join(fault.targets)}".rstrip())
+        try:
+            active = faults.inject(fault, generated=True)
+        except FaultError as error:
+            self.context.say(f"  {error.message}")
+            for leftover in [candidate for candidate in faults.active if candidate.id not in earlier_ids and candidate.fault is fault]:
+                with contextlib.suppress(FencelineError):  # It is logged, and healing is tried again at the end.
+                    faults.heal(leftover)
+            return None
+        with self._lock:
+            self.confirmed += 1
+        return active
+
+    def _record_hit(self, number: int, action: Action, fault: Any) -> None:
+        with self._lock:
+            state, activity = str(self.tracker.state), self.tracker.activity
+            roles = {str(node): self.tracker.role(node, action.fault) for node in fault.targets} or {
+                "": self.tracker.role(None, action.fault)}
+        self.context.run.log.record("scenario", None, "chaos.hit", {
+            "number": number, "fault": action.fault, "when": action.when, "state": state, "doing": activity,
+            "roles": roles, "in_force": sorted(active.fault.name for active in self.context.cluster.faults.active)})
+
+
+def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int) -> None:
+    """Generate a schedule from ``profile``, save it in the run folder, and execute it on the scenario's cluster.
+
+    Raises:
+        ProfileError: If there is no such profile.
+        FaultError: If no fault of the profile applies to the topology, or none took effect.
+    """
+    topology = context.cluster.topology
+    project = current_project()
+    topology_name, changes = context.given
+    generator = ScheduleGenerator(topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile,
+                            changes, topology_name)
+    schedule = generator.generate(seed, seconds)
+    (context.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
+    host = local_environment(context.cluster.driver.name)
+    executor = ScheduleExecutor(context, schedule, lambda fault: next(iter(unmet_requirements([fault], host)), None), heals_all=True)
+    executor.run()
+    if not executor.confirmed:
+        raise FaultError(f"none of the {len(schedule.actions)} chaos actions took effect")

@@ -1,0 +1,109 @@
+"""Decides from their impacts whether a cluster must survive a combination of faults.
+
+A fault's effect outlasts the fault, because a lost or fenced node has to boot and join again.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
+from fenceline.model.topology import Topology
+
+#: How long a lost node may need to boot and rejoin, in addition to the topology's ``boot_time``.
+REJOIN_S = 25.0
+#: How long the effect of a fault that costs no node may last, for healing and a new membership.
+SETTLE_S = 3.0
+
+
+@dataclass(frozen=True)
+class Footprint:
+    """When an action affects the cluster, and how.
+
+    Attributes:
+        begin_s: When the fault is injected.
+        end_s: When it is healed.
+        recovered_s: When its effect is over.
+        impacts: Its possible impacts. There are several if its target is not known in advance.
+        claims: (resource, whether it can be shared) for everything that the fault needs.
+        is_admin: Whether it is an administrative action.
+    """
+
+    begin_s: float
+    end_s: float
+    recovered_s: float
+    impacts: tuple[Impact, ...]
+    claims: frozenset[tuple[str, bool]] = frozenset()
+    is_admin: bool = False
+
+    def overlaps(self, other: Footprint) -> bool:
+        """Return whether both actions may affect the cluster at the same time."""
+        return self.begin_s < other.recovered_s and other.begin_s < self.recovered_s
+
+    def clashes(self, other: Footprint) -> bool:
+        """Return whether both actions claim the same resource at the same time, and cannot share it."""
+        if not (self.begin_s < other.end_s + SETTLE_S and other.begin_s < self.end_s + SETTLE_S):
+            return False
+        shared = dict(other.claims)
+        return any(resource in shared and not (is_shared and shared[resource]) for resource, is_shared in self.claims)
+
+
+class Survivability:
+    """Answers, with caching, which impacts a cluster of ``topology`` must survive."""
+
+    def __init__(self, topology: Topology) -> None:
+        self.topology = topology
+        self._outcomes: dict[Impact, tuple[Impact, ...]] = {}
+        self._required_cache: dict[Impact, bool] = {}
+        self._may_be_fenced: dict[Impact, frozenset[str]] = {}
+        self._survivable_cache: dict[frozenset[tuple[tuple[Impact, ...], int]], bool] = {}
+
+    def recovered_s(self, end_s: float, impacts: Iterable[Impact]) -> float:
+        """Return when the effect of a fault is over, if it has ``impacts`` and is healed at ``end_s``."""
+        costs_a_node = any(impact.lost or impact.left or impact.unfit or self.victims(impact) for impact in impacts)
+        return end_s + (self.topology.boot_time + REJOIN_S if costs_a_node else SETTLE_S)
+
+    def outcomes(self, impact: Impact) -> tuple[Impact, ...]:
+        """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies."""
+        if impact not in self._outcomes:
+            victims = () if self.topology.fencing.method == "none" else sorted(self.victims(impact))
+            self._outcomes[impact] = (impact, *(impact | common_impacts.machine_lost(self.topology, node) for node in victims))
+        return self._outcomes[impact]
+
+    def victims(self, impact: Impact) -> frozenset[str]:
+        """Return the nodes that may be fenced because of ``impact``."""
+        if impact not in self._may_be_fenced:
+            self._may_be_fenced[impact] = legitimate_victims(self.topology, impact)
+        return self._may_be_fenced[impact]
+
+    def services_are_required(self, impact: Impact) -> bool:
+        """Return whether every service is still required under ``impact``."""
+        if impact not in self._required_cache:
+            self._required_cache[impact] = all(exemption_reason(self.topology, name, impact) is None for name in self.topology.services)
+        return self._required_cache[impact]
+
+    def is_survivable(self, footprints: Sequence[Footprint]) -> bool:
+        """Return whether every service is still required in every possible result of all ``footprints`` together."""
+        key = frozenset(Counter(action.impacts for action in footprints).items())
+        if key not in self._survivable_cache:
+            self._survivable_cache[key] = self._check_all_outcomes(footprints)
+        return self._survivable_cache[key]
+
+    def _check_all_outcomes(self, footprints: Sequence[Footprint]) -> bool:
+        outcomes_per_action = [tuple(dict.fromkeys(outcome for impact in action.impacts for outcome in self.outcomes(impact))) for action in footprints]
+        if math.prod(map(len, outcomes_per_action)) > 512:
+            return False  # Too many cases to check, and unlikely to be survivable.
+        return all(self.services_are_required(_combined(impacts)) for impacts in itertools.product(*outcomes_per_action))
+
+
+def _combined(impacts: Iterable[Impact]) -> Impact:
+    combined = Impact()
+    for impact in impacts:
+        combined |= impact
+    return combined
