@@ -18,7 +18,7 @@ class TapGuest:
     second: what a busy host kept it from, it makes up for."""
 
     def __init__(self, fabric: Fabric, node: str, network: str, talks: bool) -> None:
-        self.own = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
+        self.settings = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
         self.ip = address(fabric.topology, node, network).packed
         self.others = [bytes.fromhex(fabric.mac(other, network).replace(":", "")) for other in fabric.topology.nodes
                        if other != node and network in fabric.topology.networks_of(other)]
@@ -32,7 +32,7 @@ class TapGuest:
         due = time.monotonic()
         while not self._stop.is_set():
             if select.select([self._fd], [], [], max(0.0, due - time.monotonic()))[0]:
-                answer = arp_answer(os.read(self._fd, 2048), self.own, self.ip)
+                answer = arp_answer(os.read(self._fd, 2048), self.settings, self.ip)
                 if answer:
                     os.write(self._fd, answer)
             while time.monotonic() >= due:
@@ -43,11 +43,11 @@ class TapGuest:
         """Says something to everybody, if it talks."""
         if self.talks:
             for other in self.others:
-                os.write(self._fd, other + self.own + b"\x88\xb6" + bytes(60))
+                os.write(self._fd, other + self.settings + b"\x88\xb6" + bytes(60))
 
     def ask(self) -> None:
         """Asks everybody, once, for an address that nobody has."""
-        os.write(self._fd, b"\xff" * 6 + self.own + b"\x08\x06" + bytes(46))
+        os.write(self._fd, b"\xff" * 6 + self.settings + b"\x08\x06" + bytes(46))
 
     def close(self) -> None:
         self._stop.set()

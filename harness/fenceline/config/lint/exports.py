@@ -1,4 +1,4 @@
-"""What a file server exports by its own file, as exports(5) has it: it must be on what moves, and safe."""
+"""Rules for NFS exports, as defined in exports(5), by the exportfs agent or in cluster.conf."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.storage import mounted_devices
 
 
-def _mounted(config: SourceConfig) -> set[str]:
-    """The folders of all file systems that move."""
-    found = {one.value("directory") for one in (config.cib.resources if config.cib else ())
-             if one.type == "Filesystem" and one.clone is None}
-    found |= {[*word.split("::"), "", ""][2] for one in config.haresources for _, words in one.lines for word in words
-              if word.startswith("Filesystem::")}
+def _failover_mount_points(config: SourceConfig) -> set[str]:
+    """Return the mount points of all file systems that fail over."""
+    mount_points = {resource.value("directory") for resource in (config.cib.resources if config.cib else ())
+             if resource.type == "Filesystem" and resource.clone is None}
+    mount_points |= {[*token.split("::"), "", ""][2] for file in config.haresources for _, tokens in file.lines for token in tokens
+              if token.startswith("Filesystem::")}
     if config.cluster_conf is not None:
-        found |= {one.get("mountpoint") for one in config.cluster_conf[1].walk() if one.tag == "fs"}
-    return found - {"", "/"}
+        mount_points |= {element.get("mountpoint") for element in config.cluster_conf[1].walk() if element.tag == "fs"}
+    return mount_points - {"", "/"}
 
 
 def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
-    """(place, folder, options) of each line of exports, and of each client of cluster.conf."""
+    """Yield ``(location, directory, options)`` for each line of an exports file and each nfsclient of cluster.conf."""
     is_server = any(True for _ in mounted_devices(config)) or config.cluster_conf is not None
     for source, number, line in numbered_lines(config.service_files if is_server else ()):
         match = re.match(r"\s*\"?(/[^\s\"]*)\"?\s+(\S*\((?:[^()]*\b(?:rw|ro)\b[^()]*)\).*)", line)
@@ -36,77 +36,72 @@ def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
             yield source.at(number), match[1], match[2]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        yield from ((source.at(one.line), "", f"({one.get('options')})") for one in root.walk()
-                    if one.tag == "nfsclient" and one.get("options"))
+        yield from ((source.at(element.line), "", f"({element.get('options')})") for element in root.walk()
+                    if element.tag == "nfsclient" and element.get("options"))
 
 
 @rule("exports-lose-writes", "exports(5): async", "the active node loses its power while records are written")
-def lossy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A server that says that it has written before it has."""
-    for place, folder, options in _exports(config):
+def check_async_export(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An export is async, so a power loss discards acknowledged writes."""
+    for location, folder, options in _exports(config):
         if re.search(r"[(,]async[,)]", options):
-            yield diagnostic_at(place, message=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk: "
-                                 "a power cut loses it, and clients don't know")
+            yield diagnostic_at(location, message=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk, so a power loss discards it without the client noticing")
 
 
-@rule("exports-stay-behind", "exports(5); what moves is on the disk that moves", SHOWN_BY_POWER_LOSS)
-def behind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Of several exports one that is on each node's own disk."""
-    folders = _mounted(config)
-    # what is only read may be the same on all nodes
-    told = [(place, folder) for place, folder, options in _exports(config) if folder and "rw" in options]
+@rule("exports-stay-behind", "exports(5); exported data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
+def check_export_on_shared_storage(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """One of several writable exports is on a node's local disk."""
+    folders = _failover_mount_points(config)
+    # A read-only export may be identical on all nodes.
+    writable = [(location, folder) for location, folder, options in _exports(config) if folder and "rw" in options]
 
-    def moves(folder: str) -> bool:
-        return any(is_under(folder, one) for one in folders)
-    if any(moves(folder) for _, folder in told):
-        for place, folder in told:
-            if not moves(folder) and not any(one.startswith(f"{folder.rstrip('/')}/") for one in folders):
-                yield diagnostic_at(place, message=f"{folder} is on no file system that moves ({', '.join(sorted(folders))}): the "
-                                     "other node has something else there, or nothing")
+    def fails_over(folder: str) -> bool:
+        return any(is_under(folder, mount_point) for mount_point in folders)
+    if any(fails_over(folder) for _, folder in writable):
+        for location, folder in writable:
+            if not fails_over(folder) and not any(mount_point.startswith(f"{folder.rstrip('/')}/") for mount_point in folders):
+                yield diagnostic_at(location, message=f"{folder} is not on a file system that fails over ({', '.join(sorted(folders))}): the other node has different data there, or none")
 
 
 @rule("exported-twice", "ocf_heartbeat_exportfs(7); exports(5)", SHOWN_BY_MOVE)
-def twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What an agent exports where it is mounted, and each node's own file exports everywhere."""
-    agents = {one.value("directory").rstrip("/"): one for one in (config.cib.resources if config.cib else ())
-              if one.type == "exportfs" and one.value("directory")}
-    for place, folder, _ in _exports(config):
-        if (one := agents.get(folder.rstrip("/"))) is not None:
-            yield diagnostic_at(place, message=f"{folder} is exported by {one.id}, and by each node's own file, too: the NFS server "
-                                 "has it before it is mounted, and after the agent has stopped, so that it stays busy")
+def check_duplicate_export(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A directory is exported both by an exportfs resource and by the nodes' exports file."""
+    resources = {resource.value("directory").rstrip("/"): resource for resource in (config.cib.resources if config.cib else ())
+              if resource.type == "exportfs" and resource.value("directory")}
+    for location, folder, _ in _exports(config):
+        if (resource := resources.get(folder.rstrip("/"))) is not None:
+            yield diagnostic_at(location, message=f"{folder} is exported by {resource.id} and also by each node's exports file: the NFS server exports it before it is mounted and after the agent has stopped, so the mount stays busy")
 
 
 def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
-    """Those of an export's clients; a name has none."""
+    """Yield the network of an export's client specification. A host name yields nothing."""
     with contextlib.suppress(ValueError):
         yield ipaddress.IPv4Network(spec, strict=False)
 
 
 @rule("exported-to-nobody", "ocf_heartbeat_exportfs(7): clientspec; cluster.conf(5): nfsclient", SHOWN_BY_POWER_LOSS)
-def clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An export for a network that is nearly called as the one where its address is."""
-    moved = [address for address in floating_addresses(config) if network_24(address)]
-    there = set(map(network_24, moved))
-    told = [(one.id, *one.parameters["clientspec"]) for one in (config.cib.resources if config.cib else ())
-            if one.type == "exportfs" and "clientspec" in one.parameters]
+def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An export allows a client network that looks like a typo for the floating address's network."""
+    floating = [address for address in floating_addresses(config) if network_24(address)]
+    floating_networks = set(map(network_24, floating))
+    exports = [(resource.id, *resource.parameters["clientspec"]) for resource in (config.cib.resources if config.cib else ())
+            if resource.type == "exportfs" and "clientspec" in resource.parameters]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        told += [(one.get("name"), one.get("target"), source.at(one.line)) for one in root.walk()
-                 if one.tag == "nfsclient" and one.get("target")]
-    served = [one for _, spec, _ in told for one in _networks(spec)]
-    missing = {network_24(one) for one in moved if not any(ipaddress.IPv4Address(one) in net for net in served)}
-    for name, spec, place in told:
-        mine = network_24(spec.partition("/")[0]) if "/" in spec else ""
-        if mine and mine not in there and (near := intended_name(mine, missing)):
-            yield diagnostic_at(place, message=f"{name} is exported to {spec}, and the address is in {near}: clients there are "
-                                 "refused")
+        exports += [(element.get("name"), element.get("target"), source.at(element.line)) for element in root.walk()
+                 if element.tag == "nfsclient" and element.get("target")]
+    served = [allowed for _, spec, _ in exports for allowed in _networks(spec)]
+    missing = {network_24(address) for address in floating if not any(ipaddress.IPv4Address(address) in net for net in served)}
+    for name, spec, location in exports:
+        client_network = network_24(spec.partition("/")[0]) if "/" in spec else ""
+        if client_network and client_network not in floating_networks and (intended := intended_name(client_network, missing)):
+            yield diagnostic_at(location, message=f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that network are refused")
 
 
 @rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, needs_cib=True)
-def state(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A server that moves with its disk, and leaves behind what it knows of its clients."""
-    for one in config.cib.resources:
-        if one.type == "nfsserver" and one.clone is None and not one.value("nfs_shared_infodir") and any(
-                other.type == "Filesystem" and other.top_level_id == one.top_level_id for other in config.cib.resources):
-            yield diagnostic_at(one.location, is_note=True, message=f"{one.id} has no nfs_shared_infodir: what it knows of its clients "
-                                                  "(locks, sessions) stays on the node that is lost")
+def check_nfs_state_directory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An NFS server fails over with its disk, but keeps its client state on the local node."""
+    for resource in config.cib.resources:
+        if resource.type == "nfsserver" and resource.clone is None and not resource.value("nfs_shared_infodir") and any(
+                other.type == "Filesystem" and other.top_level_id == resource.top_level_id for other in config.cib.resources):
+            yield diagnostic_at(resource.location, is_note=True, message=f"{resource.id} has no nfs_shared_infodir: its client state (locks, sessions) stays on the lost node")

@@ -1,4 +1,4 @@
-"""File systems against how they were made, and against what writes to them."""
+"""Rules that compare how a file system is mounted with how it was created and how it is used."""
 
 from __future__ import annotations
 
@@ -13,56 +13,55 @@ from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.paths import data_directories, is_under
 from fenceline.config.lint.storage import mounted_devices
 
-#: Who writes to a disk beside it, as old clusters call him.
-_WRITES = re.compile(r"mysqld?|mariadb|postgres\S*|postfix|dovecot|oracledb|orainstance|mongod")
-_MADE = re.compile(r"[^#]*\bmkfs(?:\.(\w+)|\s+(?:-t|--type)[ =]?(\w+))\s(?:[^;&|#]*\s)?[\"']?(/dev/[^\s\"';&|]+)")
+#: Applications that write to their service's disk, by their names in Heartbeat and cman.
+_WRITING_APPLICATION = re.compile(r"mysqld?|mariadb|postgres\S*|postfix|dovecot|oracledb|orainstance|mongod")
+_MKFS_COMMAND = re.compile(r"[^#]*\bmkfs(?:\.(\w+)|\s+(?:-t|--type)[ =]?(\w+))\s(?:[^;&|#]*\s)?[\"']?(/dev/[^\s\"';&|]+)")
 
 
-def _plain(device: str) -> str:
-    """/dev/GROUP/VOLUME, also where that is said by the mapper's name."""
+def _canonical_device(device: str) -> str:
+    """Return an LVM device as /dev/GROUP/VOLUME, even if it is given by its device-mapper name."""
     group, volume = parse_lvm_path(device)
     return f"/dev/{group}/{volume}" if group else device
 
 
 @rule("made-otherwise", "mount(8): -t; mkfs(8)", SHOWN_BY_POWER_LOSS)
-def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A file system that is mounted as another than it was made."""
-    made = {_plain(match[3]): (match[1] or match[2], source.at(number))
-            for source, number, line in numbered_lines(config.files) if (match := _MADE.match(line))}
-    for device, fstype, place in mounted_devices(config):
-        kind, there = made.get(_plain(device), ("", ""))
-        # ext4 reads its forerunners
-        if kind and fstype not in ("", "auto", kind) and not (fstype == "ext4" and kind in ("ext2", "ext3")):
-            yield diagnostic_at(place, there, message=f"{device} was made as {kind}, and is mounted as {fstype}: it can't be mounted")
+def check_filesystem_type(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A file system is mounted with another type than mkfs gave it."""
+    created = {_canonical_device(match[3]): (match[1] or match[2], source.at(number))
+            for source, number, line in numbered_lines(config.files) if (match := _MKFS_COMMAND.match(line))}
+    for device, fstype, location in mounted_devices(config):
+        created_type, mkfs_location = created.get(_canonical_device(device), ("", ""))
+        # The ext4 driver also mounts ext2 and ext3.
+        if created_type and fstype not in ("", "auto", created_type) and not (fstype == "ext4" and created_type in ("ext2", "ext3")):
+            yield diagnostic_at(location, mkfs_location, message=f"{device} was created as {created_type}, but is mounted as {fstype}: the mount fails")
 
 
-def _old_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str]], list[str]]]:
-    """([(the options of a file system, their place)], who is beside it) of each service of heartbeat's and cman's."""
-    for one in config.haresources:
-        for line, words in one.lines:
-            parts = [word.split("::") for word in words[1:]]
-            yield [(part[4], one.at_word(line, "::".join(part))) for part in parts
+def _legacy_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str]], list[str]]]:
+    """Yield ``([(mount options, location)], names of all resources)`` for each Heartbeat and cman service."""
+    for file in config.haresources:
+        for line, tokens in file.lines:
+            parts = [token.split("::") for token in tokens[1:]]
+            yield [(part[4], file.at_word(line, "::".join(part))) for part in parts
                    if part[0] == "Filesystem" and len(part) > 4], [part[0] for part in parts]
     source, root = config.cluster_conf or (None, None)
     for rm in root.all("rm") if root is not None else ():
         for service in rm.all("service"):
             parts = started(service, resources_of(rm))
-            yield [(told.get("options"), source.at(told.line)) for _, told in parts if told.tag == "fs"], [
-                told.tag for _, told in parts]
+            yield [(resource.get("options"), source.at(resource.line)) for _, resource in parts if resource.tag == "fs"], [
+                resource.tag for _, resource in parts]
 
 
 @rule("mounted-read-only", "mount(8): ro", SHOWN_BY_POWER_LOSS)
-def read_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A disk that nobody may write to, with the data of who writes."""
-    for disks, names in _old_services(config):
-        writes = [name for name in names if _WRITES.fullmatch(name)]
-        if len(disks) == 1 and writes and "ro" in disks[0][0].split(","):
-            yield diagnostic_at(disks[0][1], message=f"the disk is read-only, and {writes[0]} writes there: it does not start")
-    for one in config.cib.resources if config.cib else ():
-        if one.type != "Filesystem" or "ro" not in re.split(r"[\s,]+", one.value("options")):
+def check_read_only_mount(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A file system is mounted read-only, but an application writes to it."""
+    for disks, names in _legacy_services(config):
+        writers = [name for name in names if _WRITING_APPLICATION.fullmatch(name)]
+        if len(disks) == 1 and writers and "ro" in disks[0][0].split(","):
+            yield diagnostic_at(disks[0][1], message=f"the disk is mounted read-only, but {writers[0]} writes to it: the application does not start")
+    for resource in config.cib.resources if config.cib else ():
+        if resource.type != "Filesystem" or "ro" not in re.split(r"[\s,]+", resource.value("options")):
             continue
-        writes = [other.id for other, _, folder, _ in data_directories(config) if is_under(folder, one.value("directory"))
+        writers = [other.id for other, _, folder, _ in data_directories(config) if is_under(folder, resource.value("directory"))
                   and (other.type != "exportfs" or "rw" in re.split(r"[\s,]+", other.value("options")))]
-        if writes:
-            yield diagnostic_at(one.parameters["options"][1], message=f"{one.id} is mounted read-only, and {writes[0]} writes there: "
-                                                        "it does not start, or nobody can write")
+        if writers:
+            yield diagnostic_at(resource.parameters["options"][1], message=f"{resource.id} is mounted read-only, but {writers[0]} writes to it: the application does not start, or clients cannot write")

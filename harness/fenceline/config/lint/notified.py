@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.keepalived.vrrp_instances import instances, script_of
+from fenceline.config.lint.keepalived.vrrp_instances import instances, find_script
 
 _ACTIVE = re.compile(r"(?<![a-z])(?:master|primary|active)(?![a-z])", re.IGNORECASE)
 _PASSIVE = re.compile(r"(?<![a-z])(?:backup|standby|slave|secondary|replica|passive)(?![a-z])", re.IGNORECASE)
@@ -70,7 +70,7 @@ def check_never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             command_line, timeout = block.last(command_keyword), block.last(timeout_keyword)
             if command_line is None or timeout is None or not (timeout_s := parse_seconds(timeout.value)):
                 continue
-            script = script_of(config, command_line.value)
+            script = find_script(config, command_line.value)
             duration_s = _minimum_duration_s(script.source.text if script else command_line.value)
             if duration_s >= timeout_s:
                 yield diagnostic_at(file.at(timeout), file.at(command_line),
@@ -86,7 +86,7 @@ def _tracked(block: Directive, *keywords: str) -> set[str]:
 def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance does not track a check that its sibling tracks, or no instance tracks any check."""
     all_instances = [instance for copies in instances(config).values() for instance in copies]
-    tracked = {name for instance in all_instances for block in (instance.block, instance.synced or instance.block)
+    tracked = {name for instance in all_instances for block in (instance.block, instance.sync_group or instance.block)
                for name in _tracked(block, *_TRACK_KEYWORDS)}
     for instance in all_instances:
         siblings = [other for other in all_instances if other.file is instance.file and other.word("interface") == instance.word("interface")]
@@ -95,7 +95,7 @@ def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         tracking = [other for other in tracking if instance not in tracking or (
             _tracked(other.block, *_TRACK_KEYWORDS) > _tracked(instance.block, *_TRACK_KEYWORDS)
             and _tracked(other.block, "track_process") > _tracked(instance.block, "track_process"))]
-        if instance.synced is None and tracking and all(other.synced is None for other in tracking):
+        if instance.sync_group is None and tracking and all(other.sync_group is None for other in tracking):
             untracked = " ".join(sorted(_tracked(tracking[0].block, *_TRACK_KEYWORDS) - _tracked(instance.block, *_TRACK_KEYWORDS)))
             yield diagnostic_at(instance.file.at(instance.block), instance.at(*_TRACK_KEYWORDS),
                      message=f"{instance.block.words[1]} does not track {untracked}, although {tracking[0].block.words[1]} does: when the service dies, the VIPs stay on a node that does not answer")

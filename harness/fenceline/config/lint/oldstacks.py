@@ -12,8 +12,8 @@ from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.convert.fencedevices import TOYS
 from fenceline.config.convert.heartbeat import TIMES
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.devices import is_pdu
-from fenceline.config.lint.haresources import misspelt
+from fenceline.config.lint.pacemaker.fencing.devices import is_pdu
+from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 
 _BY_PAUSE = "the active node stands still for a moment, or is overloaded"
 #: Directives of ha.cf that may differ between nodes.
@@ -150,7 +150,7 @@ def heartbeat_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagn
     # Another rule reports a node name that is missing from one of the files.
     known = set.intersection(*({name for _, tokens in file.all("node") for name in tokens} for file in config.ha_cf)) \
         if config.ha_cf else set()
-    unfenced = [name for name in targets_by_node if locations and name in known - misspelt(config).keys() and not any(
+    unfenced = [name for name in targets_by_node if locations and name in known - misspelled_nodes(config).keys() and not any(
         targets is None or name.split(".")[0] in targets for other, targets in targets_by_node.items() if other != name)]
     # A misspelled node name also leaves a node unfenced, and node-misspelt reports that.
     if unfenced and next(RULES["node-misspelt"](config, _budget), None) is None:

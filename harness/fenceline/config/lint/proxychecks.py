@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.haproxy.proxies import NO_HTTP, Section, sections
+from fenceline.config.lint.haproxy.proxies import NON_HTTP_PORTS, Section, sections
 
 #: Patroni endpoints that return 200 only on the primary. ``/`` is one of them.
 _PRIMARY_PATH = re.compile(r"^/(?:primary|master|leader|read-write)?(?:\?|$)")
@@ -32,10 +32,10 @@ def proxy_check_of_no_http(config: SourceConfig, _budget: float) -> Iterator[Dia
                 section.all("option", token) for token in _OTHER_CHECK_OPTIONS):
             continue
         database_ports = [(location, port) for location, arguments in section.all("server") if "check" in {*arguments, *server_defaults}
-                 and "port" not in arguments and (port := "".join(arguments[2:3]).rpartition(":")[2]) in NO_HTTP]
+                 and "port" not in arguments and (port := "".join(arguments[2:3]).rpartition(":")[2]) in NON_HTTP_PORTS]
         if database_ports:
             yield diagnostic_at(*(location for location, _ in database_ports),
-                     message=f"{section.name}: the HTTP check goes to port {database_ports[0][1]}, which is {NO_HTTP[database_ports[0][1]]}: the server is always marked as down. Set port to the port of its health checker")
+                     message=f"{section.name}: the HTTP check goes to port {database_ports[0][1]}, which is {NON_HTTP_PORTS[database_ports[0][1]]}: the server is always marked as down. Set port to the port of its health checker")
 
 
 @rule("proxy-writes-to-replicas", "Patroni, REST API: GET /primary", SHOWN_BY_REAL_SERVER_LOSS)

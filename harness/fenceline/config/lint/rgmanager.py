@@ -11,7 +11,7 @@ from fenceline.config.source.haresources_cib import with_haresources_cib
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.rhcs import resources_of
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.devices import BMCS, is_pdu
+from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, is_pdu
 
 _MAX_NAME_LENGTH = 15  # of a cluster name
 
@@ -95,8 +95,8 @@ def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             unit = devices[device.get("name")]
             address = next((value for attribute in ("ipaddr", "ip", "hostname") for element in (device, unit)
                             if (value := element.get(attribute))), "")
-            plug = "" if unit.get("agent") in BMCS else next(filter(None, map(device.get, _OUTLET_ATTRIBUTES)), "")
-            if not address or (not plug and unit.get("agent") not in BMCS):
+            plug = "" if unit.get("agent") in BMC_AGENTS else next(filter(None, map(device.get, _OUTLET_ATTRIBUTES)), "")
+            if not address or (not plug and unit.get("agent") not in BMC_AGENTS):
                 continue
             first_node, first, first_unit = seen.setdefault((address, plug), (node.get("name"), device, unit))
             if first_node != node.get("name") and (first_node, node.get("name"), plug) not in reported:

@@ -14,7 +14,7 @@ from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.drbd import devices_of
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.haresources import misspelt
+from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +138,7 @@ def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for resource in drbd_resources(config) if _uses_drbd(config) else ():
         sections = [section for section in resource.block.all("on") if section.body is not None]
         names = {short_name(name) for section in sections for name in section.words[1:]}
-        if len(members) == len(sections) > 1 and names & members and members - names and not misspelt(config):
+        if len(members) == len(sections) > 1 and names & members and members - names and not misspelled_nodes(config):
             culprit = next((section for section in sections if short_name(section.value) not in members), sections[-1])
             problem = "is listed twice" if short_name(culprit.value) in members else "is not a cluster node"
             yield diagnostic_at(resource.file.at(culprit), message=f"{resource.block.value}: {culprit.value} {problem}, and {' '.join(members - names)} has no section: DRBD does not start on that node")

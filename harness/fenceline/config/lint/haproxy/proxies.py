@@ -1,4 +1,4 @@
-"""haproxy.cfg: servers that get requests when they are dead, or must not have any; what HAProxy does not start with."""
+"""A parser for haproxy.cfg, and rules for its listeners, servers and health checks."""
 
 from __future__ import annotations
 
@@ -14,316 +14,305 @@ from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.source import Source
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 
-_SHORTEST = 200  # ms: a time for clients and servers below it is one in seconds that lacks its unit
-NO_HTTP = {"3306": "MySQL", "5432": "PostgreSQL", "6379": "Redis", "5672": "RabbitMQ", "25": "SMTP", "389": "LDAP",
+_MIN_TIMEOUT_MS = 200  # A shorter timeout is probably a number of seconds that lacks its unit.
+NON_HTTP_PORTS = {"3306": "MySQL", "5432": "PostgreSQL", "6379": "Redis", "5672": "RabbitMQ", "25": "SMTP", "389": "LDAP",
             "636": "LDAP", "1521": "Oracle", "1433": "SQL Server", "11211": "memcached"}
 _SECTIONS = frozenset({"global", "defaults", "frontend", "backend", "listen", "peers", "resolvers", "userlist",
                        "mailers", "program", "cache", "http-errors", "ring", "log-forward", "fcgi-app"})
 
 
 @rule("proxy-not-ready", "HAProxy, Configuration Manual: bind, transparent; ip(7): ip_nonlocal_bind", SHOWN_BY_POWER_LOSS)
-def not_ready(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A proxy that runs on both nodes, and can't start where the address is not. Only who sees the nodes' sysctl
-    knows."""
-    there = floating_addresses(config)
-    def moves(server: str) -> bool:
-        started = [word for one in config.haresources for _, words in one.lines for word in words[1:]]
-        return any(re.search(server, word) for word in started) or (config.cib is not None and any(
-            re.search(server, one.type) and one.clone is None for one in config.cib.resources))
-    told = [(source.at(number), match[1]) for source, number, line in numbered_lines(config.service_files)
+def check_nonlocal_bind(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A proxy runs on all nodes, but cannot bind to a floating address that its node does not hold.
+
+    Without the nodes' sysctl settings among the input files, the diagnostic is only a note.
+    """
+    floating = floating_addresses(config)
+    def fails_over(server: str) -> bool:
+        started = [token for file in config.haresources for _, tokens in file.lines for token in tokens[1:]]
+        return any(re.search(server, token) for token in started) or (config.cib is not None and any(
+            re.search(server, resource.type) and resource.clone is None for resource in config.cib.resources))
+    sysctl_values = [(source.at(number), match[1]) for source, number, line in numbered_lines(config.service_files)
             if (match := re.match(r"\s*net\.ipv4\.ip_nonlocal_bind\s*=\s*(\d)", line))]
-    if any(value != "0" for _, value in told) or (not told and any(
-            "ip_nonlocal_bind" in one.source.text for one in config.files)):
+    if any(value != "0" for _, value in sysctl_values) or (not sysctl_values and any(
+            "ip_nonlocal_bind" in file.source.text for file in config.files)):
         return
-    for one in config.service_files:
-        binds = [(one.source.at(number), match[2]) for number, line in enumerate(one.source.text.splitlines(), 1) if (
+    for file in config.service_files:
+        binds = [(file.source.at(number), match[2]) for number, line in enumerate(file.source.text.splitlines(), 1) if (
             match := re.match(r"\s*(bind|listen)\s+\[?([\da-fA-F.:]+?)\]?:\d", line.partition("#")[0], re.I))
-            and match[2] in there and not re.search(r"\btransparent\b", line)
-            and not moves("haproxy" if match[1] == "bind" else "nginx|httpd|apache")]
+            and match[2] in floating and not re.search(r"\btransparent\b", line)
+            and not fails_over("haproxy" if match[1] == "bind" else "nginx|httpd|apache")]
         if binds:
-            yield diagnostic_at(*(place for place, _ in told), *(place for place, _ in binds), is_note=not told,
-                     message=f"{' and '.join(dict(map(reversed, binds)))} is bound on the node that does not have it, "
-                          "too: the proxy does not start there, unless net.ipv4.ip_nonlocal_bind is 1")
+            yield diagnostic_at(*(location for location, _ in sysctl_values), *(location for location, _ in binds), is_note=not sysctl_values,
+                     message=f"the proxy also binds to {' and '.join(dict(map(reversed, binds)))} on the node that does not hold it: it does not start there unless net.ipv4.ip_nonlocal_bind is 1")
 
 
 @dataclass(frozen=True, slots=True)
 class Section:
-    """A section of haproxy.cfg: ``listen web``, and its lines."""
+    """A section of haproxy.cfg, such as ``listen web``, with the number and tokens of each line."""
 
     source: Source
     kind: str
     name: str
     lines: tuple[tuple[int, tuple[str, ...]], ...]
 
-    #: The section ``defaults`` that holds for it.
-    usual: Section | None = None
+    #: The ``defaults`` section that applies to this one.
+    defaults: Section | None = None
 
     def all(self, *first: str) -> list[tuple[str, tuple[str, ...]]]:
-        """(place, words) of the lines that begin so; one word alone says nothing."""
-        return [(self.source.at(number), words) for number, words in self.lines
-                if words[:len(first)] == first and len(words) > 1]
+        """Return the location and tokens of each line that starts with ``first`` and has more than one token."""
+        return [(self.source.at(number), tokens) for number, tokens in self.lines
+                if tokens[:len(first)] == first and len(tokens) > 1]
 
     def inherits(self, *first: str) -> list[tuple[str, tuple[str, ...]]]:
-        """As ``all``; where it has none, those of its defaults."""
-        return self.all(*first) or (self.usual.all(*first) if self.usual is not None else [])
+        """Like ``all``, but fall back to the ``defaults`` section if no line matches."""
+        return self.all(*first) or (self.defaults.all(*first) if self.defaults is not None else [])
 
     @property
     def mode(self) -> str:
         """``tcp`` or ``http``."""
-        return next((words[1] for _, words in reversed(self.inherits("mode")) if len(words) > 1), "tcp")
+        return next((tokens[1] for _, tokens in reversed(self.inherits("mode")) if len(tokens) > 1), "tcp")
 
 
 def sections(config: SourceConfig) -> Iterator[list[Section]]:
-    """The sections of each haproxy.cfg; a service's own file may be another daemon's."""
-    for one in config.service_files:
-        if not re.search(r"^(backend|listen)\s", one.source.text, re.MULTILINE):
+    """Yield the sections of each input file that looks like a haproxy.cfg."""
+    for file in config.service_files:
+        if not re.search(r"^(backend|listen)\s", file.source.text, re.MULTILINE):
             continue
-        found: list[tuple[tuple[str, ...], list[tuple[int, tuple[str, ...]]]]] = []
-        for number, line in enumerate(one.source.text.splitlines(), 1):
-            words = tuple(line.partition(" #")[0].split()) if line.lstrip()[:1] != "#" else ()
-            if words and words[0] in _SECTIONS:
-                found.append((words, []))
-            elif words and found:
-                found[-1][1].append((number, words))
-        made: list[Section] = []
-        usual = None
-        for head, inside in found:
-            made.append(Section(one.source, head[0], " ".join(head[1:2]), tuple(inside), usual))
-            usual = made[-1] if head[0] == "defaults" else usual
-        yield made
+        raw_sections: list[tuple[tuple[str, ...], list[tuple[int, tuple[str, ...]]]]] = []
+        for number, line in enumerate(file.source.text.splitlines(), 1):
+            tokens = tuple(line.partition(" #")[0].split()) if line.lstrip()[:1] != "#" else ()
+            if tokens and tokens[0] in _SECTIONS:
+                raw_sections.append((tokens, []))
+            elif tokens and raw_sections:
+                raw_sections[-1][1].append((number, tokens))
+        parsed: list[Section] = []
+        defaults = None
+        for head, body in raw_sections:
+            parsed.append(Section(file.source, head[0], " ".join(head[1:2]), tuple(body), defaults))
+            defaults = parsed[-1] if head[0] == "defaults" else defaults
+        yield parsed
 
 
-def _every(config: SourceConfig) -> Iterator[Section]:
-    return (one for file in sections(config) for one in file)
+def _all_sections(config: SourceConfig) -> Iterator[Section]:
+    return (section for file in sections(config) for section in file)
 
 
 @rule("proxy-without-check", "HAProxy, Configuration Manual: server, check", SHOWN_BY_REAL_SERVER_LOSS)
-def unchecked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Of several servers one that nobody looks at."""
-    for one in _every(config):
-        if any("check" in words for _, words in one.inherits("default-server")):
+def check_servers_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A server in a backend with several servers has no health check."""
+    for section in _all_sections(config):
+        if any("check" in tokens for _, tokens in section.inherits("default-server")):
             continue
-        servers = one.all("server")
-        for place, words in servers if len(servers) > 1 else ():
-            if "check" not in words and "backup" not in words:
-                yield diagnostic_at(place, message=f"server {' '.join(words[1:3])} has no check: HAProxy sends clients to it when it "
-                                     "is dead, too")
+        servers = section.all("server")
+        for location, tokens in servers if len(servers) > 1 else ():
+            if "check" not in tokens and "backup" not in tokens:
+                yield diagnostic_at(location, message=f"server {' '.join(tokens[1:3])} has no check: HAProxy keeps sending clients to it when it is down")
 
 
 @rule("proxy-server-twice", "HAProxy, Configuration Manual: server, cookie", SHOWN_BY_REAL_SERVER_LOSS)
-def server_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two servers of a backend that are one: it is lost as a whole."""
-    for one in _every(config):
+def check_duplicate_server(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Two servers of a backend have the same address or cookie."""
+    for section in _all_sections(config):
         seen: dict[tuple[str, str], str] = {}
-        for place, words in one.all("server"):
-            cookie = words[words.index("cookie") + 1:][:1] if "cookie" in words else ()
-            for what, value in (("is at", "".join(words[2:3])), ("has the cookie", "".join(cookie))):
-                if value and (first := seen.setdefault((what, value), place)) != place:
-                    why = "there is a server less than it seems, and no other takes over from it" if what == "is at" \
-                        else "clients of one are sent to the other, which does not know them"
-                    yield diagnostic_at(place, first, message=f"server {words[1]} {what} {value}, as another one: {why}")
+        for location, tokens in section.all("server"):
+            cookie = tokens[tokens.index("cookie") + 1:][:1] if "cookie" in tokens else ()
+            for relation, value in (("is at", "".join(tokens[2:3])), ("has the cookie", "".join(cookie))):
+                if value and (first := seen.setdefault((relation, value), location)) != location:
+                    consequence = "the backend has one server fewer than it seems, and both entries fail together" if relation == "is at" \
+                        else "clients of one server are sent to the other, which does not have their sessions"
+                    yield diagnostic_at(location, first, message=f"server {tokens[1]} {relation} {value}, like another server: {consequence}")
 
 
 @rule("proxy-refuses", "HAProxy, Configuration Manual: use_backend, server, peers", SHOWN_BY_POWER_LOSS)
-def refused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What HAProxy does not start with: it runs on with what it read before, until it is started anew."""
-    every = list(_every(config))  # one folder may have the parts of one configuration
+def check_references(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """haproxy.cfg has an undefined reference, a duplicate server name, or TLS without a certificate.
+
+    A running HAProxy keeps its old configuration, so the error shows only at the next start.
+    """
+    all_sections = list(_all_sections(config))  # One configuration may be split over several files.
     for file in sections(config):
-        known = {kind: {one.name for one in every if one.kind in kinds} for kind, kinds in (
+        known = {kind: {section.name for section in all_sections if section.kind in kinds} for kind, kinds in (
             ("backend", ("backend", "listen")), ("peers", ("peers",)), ("resolvers", ("resolvers",)))}
-        for one in file:
-            named = [("backend", place, words[1:2]) for word in ("default_backend", "use_backend")
-                     for place, words in one.all(word)]
-            named += [("peers", place, words[index + 1:][:1]) for place, words in one.all("stick-table")
-                      for index, word in enumerate(words) if word == "peers"]
-            # HAProxy itself makes the one that is called default
-            named += [("resolvers", place, words[words.index("resolvers") + 1:][:1]) for place, words in (
-                *one.all("default-server"), *one.all("server"), *one.all("server-template"))
-                      if "resolvers" in words and "default" not in words]
-            for kind, place, name in named:
+        for section in file:
+            references = [("backend", location, tokens[1:2]) for token in ("default_backend", "use_backend")
+                     for location, tokens in section.all(token)]
+            references += [("peers", location, tokens[index + 1:][:1]) for location, tokens in section.all("stick-table")
+                      for index, token in enumerate(tokens) if token == "peers"]
+            # HAProxy creates the resolvers section named "default" itself.
+            references += [("resolvers", location, tokens[tokens.index("resolvers") + 1:][:1]) for location, tokens in (
+                *section.all("default-server"), *section.all("server"), *section.all("server-template"))
+                      if "resolvers" in tokens and "default" not in tokens]
+            for kind, location, name in references:
                 if name and "%" not in name[0] and name[0] not in known[kind]:
-                    yield diagnostic_at(place, message=f"there is no {kind} {name[0]} (but {', '.join(sorted(known[kind])) or 'none'}"
-                                         "): HAProxy does not start with it")
-            acls = {words[1] for part in file if part in (one, file[0]) or part.kind == "defaults"
-                    for _, words in part.all("acl") if len(words) > 1}
-            for place, words in ((one.source.at(number), words) for number, words in one.lines if one.kind != "global"):
-                wanted = _asked(words)
-                # those of HAProxy's own are in capitals
-                if strange := [name for name in wanted if name not in acls and not name.isupper()]:
-                    yield diagnostic_at(place, message=f"{one.name}: there is no acl {' '.join(strange)}: HAProxy does not start "
-                                         "with it")
-            for place, words in one.all("bind"):
-                if "ssl" in words and not {"crt", "crt-list", "default-crt", "strict-sni", "generate-certificates"} & {
-                        *words, *(word for _, usual in file[0].all("ssl-default-bind-options") for word in usual)}:
-                    yield diagnostic_at(place, message=f"{one.name}: ssl without a certificate (crt): HAProxy does not start with it")
+                    yield diagnostic_at(location, message=f"{kind} {name[0]} is not defined (defined: {', '.join(sorted(known[kind])) or 'none'}): HAProxy does not start")
+            acls = {tokens[1] for other in file if other in (section, file[0]) or other.kind == "defaults"
+                    for _, tokens in other.all("acl") if len(tokens) > 1}
+            for location, tokens in ((section.source.at(number), tokens) for number, tokens in section.lines if section.kind != "global"):
+                used = _acls_used(tokens)
+                # HAProxy's predefined ACLs are in upper case.
+                if undefined := [name for name in used if name not in acls and not name.isupper()]:
+                    yield diagnostic_at(location, message=f"{section.name}: acl {' '.join(undefined)} is not defined: HAProxy does not start")
+            for location, tokens in section.all("bind"):
+                if "ssl" in tokens and not {"crt", "crt-list", "default-crt", "strict-sni", "generate-certificates"} & {
+                        *tokens, *(token for _, options in file[0].all("ssl-default-bind-options") for token in options)}:
+                    yield diagnostic_at(location, message=f"{section.name}: ssl without a certificate (crt): HAProxy does not start")
             seen: dict[str, str] = {}
-            for place, words in one.all("server"):
-                if len(words) > 1 and (first := seen.setdefault(words[1], place)) != place:
-                    yield diagnostic_at(place, first, message=f"{one.name}: two servers are called {words[1]}: HAProxy does not "
-                                                "start with it")
+            for location, tokens in section.all("server"):
+                if len(tokens) > 1 and (first := seen.setdefault(tokens[1], location)) != location:
+                    yield diagnostic_at(location, first, message=f"{section.name}: two servers are named {tokens[1]}: HAProxy does not start")
 
 
-def _asked(words: tuple[str, ...]) -> list[str]:
-    """The acls that a line asks for after ``if`` or ``unless``."""
-    index = next((index for index, word in enumerate(words) if word in ("if", "unless")), None)
-    if index is None or words[0] not in ("use_backend", "http-request", "http-response", "tcp-request", "redirect",
+def _acls_used(tokens: tuple[str, ...]) -> list[str]:
+    """Return the ACL names in a line's ``if`` or ``unless`` condition."""
+    index = next((index for index, token in enumerate(tokens) if token in ("if", "unless")), None)
+    if index is None or tokens[0] not in ("use_backend", "http-request", "http-response", "tcp-request", "redirect",
                                          "use-server"):
         return []
-    text = re.sub(r"\{.*?\s\}", " ", " ".join(words[index + 1:]))
+    text = re.sub(r"\{.*?\s\}", " ", " ".join(tokens[index + 1:]))
     return [name.lstrip("!") for name in text.split() if name not in ("or", "||", "!", "and") and '"' not in text]
 
 
 @rule("proxy-modes", "HAProxy, Configuration Manual: mode, bind, timeout, http-check expect", SHOWN_BY_KILL)
-def modes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Frontends that share a port, a backend that speaks otherwise, times that are in milliseconds."""
+def check_modes_and_timeouts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy has mismatched modes, a duplicate bind, a timeout without its unit, or an inverted check."""
     for file in sections(config):
-        told = {one.name: one for one in file if one.kind in ("backend", "listen")}
+        backends = {section.name: section for section in file if section.kind in ("backend", "listen")}
         binds: dict[str, str] = {}
-        for one in file:
-            for place, words in (*one.all("default_backend"), *one.all("use_backend")):
-                other = told.get(words[1])
-                if other is not None and one.mode != other.mode:
-                    yield diagnostic_at(*(there for there, _ in other.all("mode")), place,
-                             message=f"{one.name} has mode {one.mode}, and {other.name} mode {other.mode}: HAProxy does "
-                                  "not start with it")
-            for place, words in one.all("bind"):
-                if binds.setdefault(words[1], place) != place:
-                    yield diagnostic_at(place, binds[words[1]], message=f"{words[1]} is bound twice: each gets some of the clients")
-            for place, words in one.all("timeout"):
-                # to connect within some milliseconds may be meant, where it says so
-                match = re.fullmatch(r"(\d{1,9})" if words[1] == "connect" else r"(\d{1,9})(ms)?", "".join(words[2:3]))
-                if words[1] in ("client", "server", "connect") and match and 0 < int(match[1]) < _SHORTEST:
-                    yield diagnostic_at(place, message=f"{' '.join(words)} is {match[1]} ms: nobody answers as fast; seconds are "
-                                         "meant")
-            for place, words in one.all("http-check", "expect"):
-                if re.search(r"(?<!! )\br?status \^?5", " ".join(words)):
-                    yield diagnostic_at(place, message=f"{' '.join(words)}: a server that works is taken for dead, and one that "
-                                         "fails gets the clients")
+        for section in file:
+            for location, tokens in (*section.all("default_backend"), *section.all("use_backend")):
+                other = backends.get(tokens[1])
+                if other is not None and section.mode != other.mode:
+                    yield diagnostic_at(*(mode_location for mode_location, _ in other.all("mode")), location,
+                             message=f"{section.name} has mode {section.mode}, but {other.name} has mode {other.mode}: HAProxy does not start")
+            for location, tokens in section.all("bind"):
+                if binds.setdefault(tokens[1], location) != location:
+                    yield diagnostic_at(location, binds[tokens[1]], message=f"{tokens[1]} is bound twice: each listener gets some of the clients")
+            for location, tokens in section.all("timeout"):
+                # A connect timeout of a few milliseconds may be intended if the unit is explicit.
+                match = re.fullmatch(r"(\d{1,9})" if tokens[1] == "connect" else r"(\d{1,9})(ms)?", "".join(tokens[2:3]))
+                if tokens[1] in ("client", "server", "connect") and match and 0 < int(match[1]) < _MIN_TIMEOUT_MS:
+                    yield diagnostic_at(location, message=f"{' '.join(tokens)} means {match[1]} ms, which is too short for any reply: add the unit s")
+            for location, tokens in section.all("http-check", "expect"):
+                if re.search(r"(?<!! )\br?status \^?5", " ".join(tokens)):
+                    yield diagnostic_at(location, message=f"{' '.join(tokens)}: a healthy server is marked down, and a failing one gets the clients")
 
 
-@rule("proxy-peer-unknown", "HAProxy, Configuration Manual: peers; -L: a peer is called as its host", SHOWN_BY_POWER_LOSS)
-def peers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A proxy that does not find itself among those who share their tables."""
+@rule("proxy-peer-unknown", "HAProxy, Configuration Manual: peers; -L: a peer is named after its host", SHOWN_BY_POWER_LOSS)
+def check_peer_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A node is missing from HAProxy's peers section, which names an unknown host instead."""
     members = {short_name(name) for name in config.members}
-    for one in (one for one in _every(config) if one.kind == "peers"):
-        told = {short_name(words[1]): place for word in ("peer", "server") for place, words in one.all(word)
-                if len(words) > 1}
-        strange, missing = told.keys() - members, members - told.keys()
-        if len(strange) == len(missing) == 1 and len(told) > 1 and "localpeer" not in one.source.text:
-            name = strange.pop()
-            yield diagnostic_at(told[name], message=f"peer {name} is no node, and {missing.pop()} is no peer: it does not find "
-                                      "itself, and shares no table: after a failover clients lose their servers")
+    for section in (section for section in _all_sections(config) if section.kind == "peers"):
+        peers_by_name = {short_name(tokens[1]): location for token in ("peer", "server") for location, tokens in section.all(token)
+                if len(tokens) > 1}
+        unknown, missing = peers_by_name.keys() - members, members - peers_by_name.keys()
+        if len(unknown) == len(missing) == 1 and len(peers_by_name) > 1 and "localpeer" not in section.source.text:
+            name = unknown.pop()
+            yield diagnostic_at(peers_by_name[name], message=f"peer {name} is not a node, and {missing.pop()} is not a peer: that node does not find itself and shares no stick table, so clients lose their servers after a failover")
 
 
 @rule("proxy-asks-itself", "HAProxy, Configuration Manual: bind, server", SHOWN_BY_POWER_LOSS)
-def itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A server that is the proxy's own address, and one that only its own node may ask."""
-    there, own = floating_addresses(config), node_addresses(config)
+def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy forwards to itself, competes with a local server for a port, or listens only on loopback."""
+    floating, fixed = floating_addresses(config), node_addresses(config)
     members = {short_name(name) for name in config.members}
     for file in sections(config):
-        binds = {(one.name, address): place for one in file for place, words in one.all("bind")
-                 for address in words[1].split(",")}
+        binds = {(section.name, address): location for section in file for location, tokens in section.all("bind")
+                 for address in tokens[1].split(",")}
         ports = {address.rpartition(":")[2] for _, address in binds}
-        everywhere = {match[1]: place for (_, address), place in binds.items()
+        wildcard_binds = {match[1]: location for (_, address), location in binds.items()
                       if (match := re.fullmatch(r"(?:\*|0\.0\.0\.0|::|\[::\])?:(\d+)", address))}
-        taken: dict[str, dict[str, str]] = {}
-        for one in file:
-            for place, words in one.all("server"):
-                address, _, port = "".join(words[2:3]).rpartition(":")
-                # a node's own service can't have the port as well
-                is_node = address in own or short_name(words[1]) in members
-                if is_node and address not in there and port in everywhere:
-                    taken.setdefault(port, {})[words[1]] = place
-                elif address in there and port in ports:
-                    yield diagnostic_at(place, message=f"{words[1]} is {address}:{port}, where HAProxy itself listens: it asks "
-                                         "itself, again and again, until it has no connection left")
-        for port, places in taken.items():
-            yield diagnostic_at(everywhere[port], *places.values(),
-                     message=f"HAProxy wants port {port} at all addresses of the node, and on {' and '.join(places)}, of "
-                          "the same nodes, the service behind it has it: one of the two does not start")
-        for_clients = [(place, address) for (name, address), place in binds.items()
+        conflicts: dict[str, dict[str, str]] = {}
+        for section in file:
+            for location, tokens in section.all("server"):
+                address, _, port = "".join(tokens[2:3]).rpartition(":")
+                # A service on the same node cannot use the port too.
+                is_node = address in fixed or short_name(tokens[1]) in members
+                if is_node and address not in floating and port in wildcard_binds:
+                    conflicts.setdefault(port, {})[tokens[1]] = location
+                elif address in floating and port in ports:
+                    yield diagnostic_at(location, message=f"{tokens[1]} is {address}:{port}, where HAProxy itself listens: it forwards to itself until it runs out of connections")
+        for port, locations in conflicts.items():
+            yield diagnostic_at(wildcard_binds[port], *locations.values(),
+                     message=f"HAProxy binds port {port} on all addresses, but the backend service uses that port on the same nodes ({' and '.join(locations)}): one of the two does not start")
+        client_binds = [(location, address) for (name, address), location in binds.items()
                        if not re.search("stat|admin|metric", name)]
-        shut = {place: address for place, address in for_clients if re.match(r"127\.|localhost:|\[?::1\]?:", address)}
-        if shut and there and all(place in shut for place, _ in for_clients) and not any(
-                address in one.source.text for address in shut.values()
-                for one in config.service_files if one.source is not file[0].source):
-            yield diagnostic_at(*shut, message=f"HAProxy listens on {' '.join(shut.values())} alone: nobody reaches it at "
-                                 f"{', '.join(sorted(there))}")
+        loopback_binds = {location: address for location, address in client_binds if re.match(r"127\.|localhost:|\[?::1\]?:", address)}
+        if loopback_binds and floating and all(location in loopback_binds for location, _ in client_binds) and not any(
+                address in input_file.source.text for address in loopback_binds.values()
+                for input_file in config.service_files if input_file.source is not file[0].source):
+            yield diagnostic_at(*loopback_binds, message=f"HAProxy listens only on {' '.join(loopback_binds.values())}: it is unreachable at {', '.join(sorted(floating))}")
 
 
 @rule("proxy-speaks-otherwise", "HAProxy, Configuration Manual: mode, server, ssl", SHOWN_BY_POWER_LOSS)
-def otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """HTTP with a database, or without TLS at a port for it."""
-    for one in _every(config):
-        usual = {word for _, words in one.inherits("default-server") for word in words}
-        for place, words in one.all("server") if one.mode == "http" else ():
-            port = "".join(words[2:3]).rpartition(":")[2]
-            if port in NO_HTTP:
-                yield diagnostic_at(place, *(there for there, _ in one.inherits("mode")),
-                         message=f"{one.name}: mode http, and on port {port} is {NO_HTTP[port]}: no client gets through")
-            elif port == "443" and not {"ssl", "send-proxy"} & {*words, *usual}:
-                yield diagnostic_at(place, message=f"{one.name}: {words[1]} is asked on port 443 without ssl: it refuses that")
+def check_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy speaks HTTP to a non-HTTP server, or plain text to a TLS port."""
+    for section in _all_sections(config):
+        default_options = {token for _, tokens in section.inherits("default-server") for token in tokens}
+        for location, tokens in section.all("server") if section.mode == "http" else ():
+            port = "".join(tokens[2:3]).rpartition(":")[2]
+            if port in NON_HTTP_PORTS:
+                yield diagnostic_at(location, *(mode_location for mode_location, _ in section.inherits("mode")),
+                         message=f"{section.name}: mode is http, but port {port} is {NON_HTTP_PORTS[port]}: no client gets through")
+            elif port == "443" and not {"ssl", "send-proxy"} & {*tokens, *default_options}:
+                yield diagnostic_at(location, message=f"{section.name}: {tokens[1]} is contacted on port 443 without ssl: it rejects the requests")
 
 
 @rule("proxy-left-disabled", "HAProxy, Configuration Manual: server, disabled", SHOWN_BY_REAL_SERVER_LOSS)
-def disabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Servers that were taken out, and left so."""
-    for one in _every(config):
-        servers = one.all("server")
-        out = [(place, words) for place, words in servers if "disabled" in words or (
-            "weight" in words[:-1] and words[words.index("weight") + 1] == "0")]
-        if out and len(servers) - len(out) < 2:
-            names = ", ".join(words[1] for _, words in out)
-            yield diagnostic_at(*(place for place, _ in out),
-                     message=f"{one.name}: {names} disabled, or without weight: {len(servers) - len(out)} of "
-                          f"{len(servers)} servers left: nobody takes over from it")
+def check_disabled_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Disabled servers leave a backend without redundancy."""
+    for section in _all_sections(config):
+        servers = section.all("server")
+        inactive = [(location, tokens) for location, tokens in servers if "disabled" in tokens or (
+            "weight" in tokens[:-1] and tokens[tokens.index("weight") + 1] == "0")]
+        if inactive and len(servers) - len(inactive) < 2:
+            names = ", ".join(tokens[1] for _, tokens in inactive)
+            yield diagnostic_at(*(location for location, _ in inactive),
+                     message=f"{section.name}: {names} disabled or with weight 0: {len(servers) - len(inactive)} of {len(servers)} servers left, so no server can take over")
 
 
 @rule("proxy-slow-check", "HAProxy, Configuration Manual: server, inter, fall", SHOWN_BY_REAL_SERVER_LOSS)
-def slow(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
-    """A dead server that gets clients for longer than the service may be away."""
-    for one in _every(config):
-        for place, words in (*one.all("default-server"), *one.all("server")):
-            told = {word: words[words.index(word) + 1] for word in ("inter", "fall") if word in words[:-1]}
-            wait = _seconds(told.get("inter", "")) * (int(fall) if (fall := told.get("fall", "3")).isdigit() else 3)
-            if wait > max(budget, 60.0):
-                yield diagnostic_at(place, message=f"inter {told['inter']}: {wait:g} s until a dead server is noticed, and the "
-                                     f"budget is {budget:g} s")
+def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+    """HAProxy takes longer to detect a dead server than the failover budget allows."""
+    for section in _all_sections(config):
+        for location, tokens in (*section.all("default-server"), *section.all("server")):
+            options = {token: tokens[tokens.index(token) + 1] for token in ("inter", "fall") if token in tokens[:-1]}
+            detection_s = _seconds(options.get("inter", "")) * (int(fall) if (fall := options.get("fall", "3")).isdigit() else 3)
+            if detection_s > max(budget, 60.0):
+                yield diagnostic_at(location, message=f"inter {options['inter']}: a dead server is detected after {detection_s:g} s, but the budget is {budget:g} s")
 
 
 def _seconds(text: str) -> float:
-    """A time of HAProxy's, which is in milliseconds if nothing else is said."""
+    """Convert an HAProxy time, whose default unit is milliseconds, to seconds."""
     return 0.0 if not text else (parse_seconds(text if not text.isdigit() else f"{text}ms") or 0.0)
 
 
 @rule("proxy-several-writers", "MariaDB, Galera Cluster, known limitations: conflicting writes are rolled back",
       SHOWN_BY_REAL_SERVER_LOSS)
-def writers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Writes to all nodes of a database at once: two that meet are refused, and a replica has what others don't."""
-    is_galera = any(re.search(r"wsrep|galera", one.source.text, re.IGNORECASE) for one in config.files)
-    for one in _every(config):
-        active = [(place, words) for place, words in one.all("server")
-                  if not {"backup", "disabled"} & set(words) and re.search(r":(3306|5432)$", "".join(words[2:3]))]
-        is_writer = re.search(r"writ|master|primary|(^|[-_])rw($|[-_])", one.name, re.IGNORECASE)
-        is_reader = re.search(r"read|slave|replica|secondar|(^|[-_])ro($|[-_])", one.name, re.IGNORECASE)
-        # patroni's and others' check lets one of them in; that of Galera all who are synced
-        chooses = (not is_galera and bool(one.inherits("option", "httpchk"))) or any(
-            re.search(r"/(master|primary|leader|read-write|writ)", " ".join(words))
-            for word in ("option", "http-check") for _, words in one.all(word))
-        sticks = any(words[:1] == ("stick",) for _, words in one.all("stick")) or any(
-            words[1:2] == ("first",) for _, words in one.all("balance"))
-        if len(active) > 1 and (is_writer or (is_galera and not is_reader)) and not chooses and not sticks:
-            yield diagnostic_at(*(place for place, _ in active[1:]), active[0][0],
-                     message=f"{one.name}: {' and '.join(words[1] for _, words in active)} are all written to: of two "
-                          "writes that meet one is rolled back; all but one are to be backup")
+def check_single_writer(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy sends writes to several database nodes at once."""
+    is_galera = any(re.search(r"wsrep|galera", file.source.text, re.IGNORECASE) for file in config.files)
+    for section in _all_sections(config):
+        active = [(location, tokens) for location, tokens in section.all("server")
+                  if not {"backup", "disabled"} & set(tokens) and re.search(r":(3306|5432)$", "".join(tokens[2:3]))]
+        is_writer = re.search(r"writ|master|primary|(^|[-_])rw($|[-_])", section.name, re.IGNORECASE)
+        is_reader = re.search(r"read|slave|replica|secondar|(^|[-_])ro($|[-_])", section.name, re.IGNORECASE)
+        # The HTTP checks of Patroni and similar tools pass only on the primary. Galera's passes on every synced node.
+        check_selects_primary = (not is_galera and bool(section.inherits("option", "httpchk"))) or any(
+            re.search(r"/(master|primary|leader|read-write|writ)", " ".join(tokens))
+            for token in ("option", "http-check") for _, tokens in section.all(token))
+        is_sticky = any(tokens[:1] == ("stick",) for _, tokens in section.all("stick")) or any(
+            tokens[1:2] == ("first",) for _, tokens in section.all("balance"))
+        if len(active) > 1 and (is_writer or (is_galera and not is_reader)) and not check_selects_primary and not is_sticky:
+            yield diagnostic_at(*(location for location, _ in active[1:]), active[0][0],
+                     message=f"{section.name}: {' and '.join(tokens[1] for _, tokens in active)} all receive writes: of two conflicting writes one is rolled back; mark all but one server as backup")
 
 
 @rule("proxy-check-of-a-port", "HAProxy, Configuration Manual: option httpchk; clustercheck", SHOWN_BY_REAL_SERVER_LOSS)
-def of_a_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A check that answers 503 of a node which is not synced, and nobody reads the answer."""
-    for one in _every(config):
-        told = [(place, words) for place, words in (*one.all("default-server"), *one.all("server"))
-                if "9200" in words and words[words.index("9200") - 1] == "port"]
-        if told and not one.inherits("option", "httpchk") and not one.all("http-check"):
-            yield diagnostic_at(told[0][0], message=f"{one.name}: port 9200 is asked without option httpchk: it is open on a node "
-                                      "that is not synced, too: clients are sent there")
+def check_clustercheck_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """HAProxy checks Galera's clustercheck port by TCP only, and so ignores its HTTP 503 reply."""
+    for section in _all_sections(config):
+        checked = [(location, tokens) for location, tokens in (*section.all("default-server"), *section.all("server"))
+                if "9200" in tokens and tokens[tokens.index("9200") - 1] == "port"]
+        if checked and not section.inherits("option", "httpchk") and not section.all("http-check"):
+            yield diagnostic_at(checked[0][0], message=f"{section.name}: port 9200 is checked without option httpchk: the port is also open on a node that is not synced, so clients are sent there")

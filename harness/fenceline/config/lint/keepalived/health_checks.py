@@ -14,7 +14,7 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.convert.keepalivedtext import misspelt_ids
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
-from fenceline.config.lint.keepalived.vrrp_instances import Instance, defined, instances, script_of
+from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_definition, instances, find_script
 
 ADDRESS = re.compile(r"(?<![\d.])\d+\.\d+\.\d+\.\d+(?![\d.])")
 #: Process names of the applications that commonly run behind a floating address.
@@ -39,7 +39,7 @@ def _check_commands(config: SourceConfig) -> Iterator[tuple[BlockFile, Directive
         for block in config_file.root.all("vrrp_script", "vrrp_track_process", "track_process"):
             command = block.last("script", "process")
             if block.body is not None and command is not None:
-                script = script_of(config, command.value)
+                script = find_script(config, command.value)
                 lines = [line for line in (script.source.text.splitlines() if script else ()) if line.lstrip()[:1] != "#"]
                 yield config_file, block, config_file.at(command), "\n".join((command.value, *lines))
 
@@ -93,8 +93,8 @@ def check_stopped_on_backup(config: SourceConfig, _budget: float) -> Iterator[Di
 def check_stopped_on_master(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """notify_master stops the service that the new master must provide."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
-        for directive in (directive for block in (instance.block, instance.synced or instance.block) for directive in block.all("notify_master")):
-            script = script_of(config, directive.value)
+        for directive in (directive for block in (instance.block, instance.sync_group or instance.block) for directive in block.all("notify_master")):
+            script = find_script(config, directive.value)
             text = script.source.text if script and not re.search(r"\bcase\b|\$\{?[1-9]", script.source.text) else \
                 "" if script else directive.value
             for match in _STOP_COMMAND.finditer(text):
@@ -107,9 +107,9 @@ def _demotion_scripts(config: SourceConfig, instance: Instance) -> Iterator[tupl
     """Yield ``(script, location of the directive, commands)`` for each script that runs when ``instance`` leaves
     MASTER.
     """
-    blocks = [instance.block, *([instance.synced] if instance.synced else [])]
+    blocks = [instance.block, *([instance.sync_group] if instance.sync_group else [])]
     for directive in (directive for block in blocks for directive in block.all("notify", "notify_backup", "notify_fault")):
-        script = script_of(config, directive.value)
+        script = find_script(config, directive.value)
         yield script, instance.file.at(directive), script.source.text if script else directive.value
 
 
@@ -117,7 +117,7 @@ def _unweighted_checks(config: SourceConfig, instance: Instance) -> Iterator[Dir
     """Yield the checks whose failure puts ``instance`` in the FAULT state."""
     for keyword, tag in (("track_script", "vrrp_script"), ("track_process", "vrrp_track_process")):
         for tracked in instance.block.inside(keyword):
-            definition = defined(config, instance.file, tag, tracked.name)
+            definition = find_definition(config, instance.file, tag, tracked.name)
             weight = definition[1].last("weight") if definition else None
             if definition and "weight" not in tracked.words and (weight is None or weight.value == "0"):
                 yield definition[1]
@@ -125,7 +125,7 @@ def _unweighted_checks(config: SourceConfig, instance: Instance) -> Iterator[Dir
 
 def _check_text(config: SourceConfig, check: Directive) -> str:
     command = check.last("script", "process")
-    script = script_of(config, command.value) if command else None
+    script = find_script(config, command.value) if command else None
     return f"{command.value if command else ''} {script.source.text if script else ''}"
 
 
@@ -133,7 +133,7 @@ def _check_text(config: SourceConfig, check: Directive) -> str:
 def check_tracked_everywhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A director lacks a health check that all other directors track."""
     for name, peers in instances(config).items():
-        tracked = [{check.name for block in (instance.block, instance.synced or instance.block)
+        tracked = [{check.name for block in (instance.block, instance.sync_group or instance.block)
                     for check in block.inside("track_script", "track_process")}
                    for instance in peers]
         for instance, own_checks in zip(peers, tracked, strict=True):

@@ -1,5 +1,7 @@
-"""keepalived: who is master, whether a failed check moves the addresses, whether the directors hear each other. What it
-does with each word was read in its source, 2.2.7."""
+"""Helpers that collect the directors' VRRP instances, and rules for priorities, weights and adverts.
+
+The behaviour of each keyword was taken from the source code of keepalived 2.2.7.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +21,11 @@ from fenceline.config.convert.keepalivedtext import INCLUDES
 from fenceline.config.convert.proxychecks import is_web
 from fenceline.config.convert.vrrp import OWNER, VrrpInstance, deaf
 
-#: What ends the director itself.
-_ENDS = re.compile(r"^[^#\n]*(keepalived(\.service)?\s+stop\b|\b(stop|p?kill|killall)\s(?!-0)[^\n;|&]*keepalived)",
+#: Matches a command that stops keepalived itself.
+_STOPS_KEEPALIVED = re.compile(r"^[^#\n]*(keepalived(\.service)?\s+stop\b|\b(stop|p?kill|killall)\s(?!-0)[^\n;|&]*keepalived)",
                    re.MULTILINE)
-#: What an instance may track, and what defines it.
-_TRACKS = {"track_script": "vrrp_script", "track_process": "vrrp_track_process", "track_interface": "",
+#: For each tracking block, the block that defines its entries.
+_TRACK_DEFINITIONS = {"track_script": "vrrp_script", "track_process": "vrrp_track_process", "track_interface": "",
            "track_file": "vrrp_track_file"}
 
 
@@ -34,249 +36,246 @@ class Instance(VrrpInstance):
     file: BlockFile
 
     def at(self, *names: str) -> str:
-        """Where the last of ``names`` stands; the instance where it has none."""
+        """Return the location of the last directive with one of ``names``, or else that of the instance."""
         return self.file.at(self.block.last(*names) or self.block)
 
     @property
-    def synced(self) -> Directive | None:
-        """The sync group that it is in, or is meant to be: that a member is misspelt is told by itself."""
-        names = {one.words[1] for one in self.file.root.all("vrrp_instance") if len(one.words) > 1}
-        return next((one for one in self.file.root.all("vrrp_sync_group") if any(
-            self.block.words[1] in (word, intended_name(word, names)) for member in one.inside("group")
-            for word in member.words)), None)
+    def sync_group(self) -> Directive | None:
+        """The instance's sync group, even if its name is misspelt there. Another rule reports the typo."""
+        names = {block.words[1] for block in self.file.root.all("vrrp_instance") if len(block.words) > 1}
+        return next((group for group in self.file.root.all("vrrp_sync_group") if any(
+            self.block.words[1] in (name, intended_name(name, names)) for member in group.inside("group")
+            for name in member.words)), None)
 
 
 def instances(config: SourceConfig) -> dict[str, list[Instance]]:
-    """{name: the instance of each director}. A name is a file's own: another one of the same virtual_router_id is the
-    same instance."""
-    found: dict[str, list[Instance]] = {}
-    for one in config.keepalived:
-        mine = [Instance(one.root, block, one) for block in one.root.all("vrrp_instance")
+    """Return the VRRP instances of all directors, grouped by name.
+
+    Names are local to a file, so instances with different names but the same virtual_router_id are grouped too.
+    """
+    by_name: dict[str, list[Instance]] = {}
+    for file in config.keepalived:
+        file_instances = [Instance(file.root, block, file) for block in file.root.all("vrrp_instance")
                 if block.body is not None and len(block.words) > 1]
-        names = {each.block.words[1] for each in mine}
-        for each in mine:
-            number, name = each.word("virtual_router_id"), each.block.words[1]
-            same = [other for other, told in found.items() if number and other not in names
-                    and told[0].file is not one and told[0].word("virtual_router_id") == number]
-            found.setdefault(name if name in found or not same else same[0], []).append(each)
-    return found
+        names = {instance.block.words[1] for instance in file_instances}
+        for instance in file_instances:
+            router_id, name = instance.word("virtual_router_id"), instance.block.words[1]
+            same_id_names = [other for other, peers in by_name.items() if router_id and other not in names
+                    and peers[0].file is not file and peers[0].word("virtual_router_id") == router_id]
+            by_name.setdefault(name if name in by_name or not same_id_names else same_id_names[0], []).append(instance)
+    return by_name
 
 
-def defined(config: SourceConfig, home: BlockFile, tag: str, name: str) -> tuple[BlockFile, Directive] | None:
-    """The ``tag`` called ``name``: the director's own, or that of a file that it includes."""
-    found = [(one, block) for one in config.keepalived for block in one.root.all(tag) if block.words[1:2] == (name,)
-             and (one is home or not any(True for _ in one.root.all("vrrp_instance")))]
-    return next((pair for pair in found if pair[0] is home), found[0] if found else None)
+def find_definition(config: SourceConfig, home: BlockFile, tag: str, name: str) -> tuple[BlockFile, Directive] | None:
+    """Return the file and block that define ``tag name``, from the director's file ``home`` or from an included file.
+    """
+    candidates = [(file, block) for file in config.keepalived for block in file.root.all(tag) if block.words[1:2] == (name,)
+             and (file is home or not any(True for _ in file.root.all("vrrp_instance")))]
+    return next((pair for pair in candidates if pair[0] is home), candidates[0] if candidates else None)
 
 
-def script_of(config: SourceConfig, command: str) -> InputFile | None:
-    """The script that ``command`` runs, if it was handed over."""
+def find_script(config: SourceConfig, command: str) -> InputFile | None:
+    """Return the script that ``command`` runs, if it is among the input files."""
     paths = [word.strip("\"'") for word in command.split() if "/" in word]
     return next((file for path in paths[:1] for file in config.service_files if file.basename == PurePosixPath(path).name), None)
 
 
 def _ignores_weights(group: Directive | None) -> bool:
-    """Whether an instance of the sync ``group`` keeps its priority whatever its checks say."""
+    """Return whether the instances of the sync ``group`` ignore the weights of their checks."""
     return group is not None and not any(group.all("sync_group_tracking_weight", "global_tracking"))
 
 
-def _weighed(config: SourceConfig, one: Instance) -> Iterator[tuple[str, int, str]]:
-    """(what is tracked, its weight, the line that says it) of each check of ``one`` that changes its priority, and does
-    no more: where it ends keepalived itself, the addresses move whatever its weight."""
-    for word, tag in _TRACKS.items():
-        for tracked in one.block.inside(word):
-            own = tracked.words[tracked.words.index("weight") + 1:][:1] if "weight" in tracked.words else ()
-            there = defined(config, one.file, tag, tracked.name) if tag else None
-            said = there[1].last("weight") if there else None
-            text = own[0] if own else said.value if said is not None else "0"
-            command = there[1].last("script") if there else None
-            script = script_of(config, command.value) if command else None
-            if _ENDS.search(script.source.text if script else command.value if command else ""):
+def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple[str, int, str]]:
+    """Yield ``(name, weight, location of the weight)`` for each check that only changes the instance's priority.
+
+    A check that stops keepalived is left out, because it moves the addresses whatever its weight.
+    """
+    for keyword, tag in _TRACK_DEFINITIONS.items():
+        for tracked in instance.block.inside(keyword):
+            inline_weight = tracked.words[tracked.words.index("weight") + 1:][:1] if "weight" in tracked.words else ()
+            definition = find_definition(config, instance.file, tag, tracked.name) if tag else None
+            defined_weight = definition[1].last("weight") if definition else None
+            text = inline_weight[0] if inline_weight else defined_weight.value if defined_weight is not None else "0"
+            command = definition[1].last("script") if definition else None
+            script = find_script(config, command.value) if command else None
+            if _STOPS_KEEPALIVED.search(script.source.text if script else command.value if command else ""):
                 continue
-            # a file's own number is what counts: nobody knows it; an interface has no weight in a sync group, and is a
-            # fault there when it goes down
-            if text.lstrip("+-").isdigit() and int(text) and word != "track_file" and not (
-                    word == "track_interface" and _ignores_weights(one.synced)):
-                yield tracked.name, int(text), there[0].at(said) if there and said is not None and not own else \
-                    one.file.at(tracked)
+            # The weight of a tracked file depends on its content, which is unknown. In a sync group an interface has no
+            # weight, and causes FAULT when it goes down.
+            if text.lstrip("+-").isdigit() and int(text) and keyword != "track_file" and not (
+                    keyword == "track_interface" and _ignores_weights(instance.sync_group)):
+                yield tracked.name, int(text), definition[0].at(defined_weight) if definition and defined_weight is not None and not inline_weight else \
+                    instance.file.at(tracked)
 
 
 def proxy_weight(config: SourceConfig) -> int:
-    """What the check of HAProxy adds to the priority of the best director; 0 where who fails is out."""
-    for told in instances(config).values():
-        best = max(told, key=lambda one: one.priority)
-        for name, number, _ in _weighed(config, best):
-            script = defined(config, best.file, "vrrp_script", name)
+    """Return the weight of the HAProxy check on the preferred director, or 0 if a failed check causes FAULT."""
+    for peers in instances(config).values():
+        best = max(peers, key=lambda instance: instance.priority)
+        for name, check_weight, _ in _weighted_checks(config, best):
+            script = find_definition(config, best.file, "vrrp_script", name)
             command = script[1].last("script") if script else None
             if command is not None and is_web(name, command.value):
-                return -1 if _ignores_weights(best.synced) else number  # too little to matter
+                # A weight that is too small to matter.
+                return -1 if _ignores_weights(best.sync_group) else check_weight
     return 0
 
 
 @rule("master-nopreempt", "keepalived.conf(5), nopreempt: the initial state must be BACKUP", SHOWN_BY_REJOIN)
-def master_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """nopreempt is cleared where the initial state is MASTER."""
-    places, names = [], []
-    for name, told in instances(config).items():
-        for one in told:
-            if one.is_master and one.block.last("nopreempt") is not None:
-                places.append(one.at("nopreempt"))
+def check_master_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """nopreempt has no effect, because the initial state is MASTER."""
+    locations, names = [], []
+    for name, peers in instances(config).items():
+        for instance in peers:
+            if instance.is_master and instance.block.last("nopreempt") is not None:
+                locations.append(instance.at("nopreempt"))
                 names.append(name)
-    if places:
-        yield diagnostic_at(*places, message=f"nopreempt with the initial state MASTER ({', '.join(dict.fromkeys(names))}): "
+    if locations:
+        yield diagnostic_at(*locations, message=f"nopreempt with the initial state MASTER ({', '.join(dict.fromkeys(names))}): "
                                "keepalived clears it, and the addresses go back as soon as the lost node returns")
 
 
 @rule("two-masters", "keepalived.conf(5), state, priority", SHOWN_BY_REJOIN)
-def same_priority(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Both directors want the same with the same right."""
-    for name, told in instances(config).items():
-        ranks = [one.priority for one in told]
-        if len(set(ranks)) < len(ranks) and sum(one.is_master for one in told) > 1:
-            yield diagnostic_at(*(one.at("priority") for one in told),
-                     message=f"{name}: two MASTERs of the same priority {ranks[0]}: the higher address decides")
-        elif len(set(ranks)) < len(ranks) == 2 and any(one.is_master for one in told):
-            yield diagnostic_at(*(one.at("priority") for one in reversed(told)),
-                     message=f"{name}: MASTER and BACKUP have the same priority {ranks[0]}: when the lost node returns, "
-                          "both have the addresses for a moment, and the higher address decides")
-        if len(told) == 2 and len(set(ranks)) == 1 and not any(one.is_master or one.block.last("nopreempt")
-                                                               for one in told):
-            yield diagnostic_at(*(one.at("priority") for one in reversed(told)), is_note=True,
-                     message=f"{name}: both have the priority {ranks[0]}: who has the addresses is left to chance")
-        twins = [one for one in told if len(told) > 2 and ranks.count(one.priority) == 2]
-        if len(twins) == 2 and len(set(ranks)) > 1:
-            yield diagnostic_at(*(one.at("priority") for one in reversed(twins)),
-                     message=f"{name}: two of {len(told)} have the priority {twins[0].priority}: when the best one is "
-                          "lost both have the addresses for a moment, and the higher address decides")
-        if pair := _other_way_round(told):
-            yield diagnostic_at(*(one.at("priority") for one in pair),
-                     message=f"{name}: the one that begins as MASTER has priority {pair[0].priority}, the other "
-                          f"{pair[1].priority}: it loses the addresses as soon as that is there")
+def check_priorities(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Directors have equal priorities, or the initial MASTER has the lower priority."""
+    for name, peers in instances(config).items():
+        priorities = [instance.priority for instance in peers]
+        if len(set(priorities)) < len(priorities) and sum(instance.is_master for instance in peers) > 1:
+            yield diagnostic_at(*(instance.at("priority") for instance in peers),
+                     message=f"{name}: two MASTERs of the same priority {priorities[0]}: the higher address decides")
+        elif len(set(priorities)) < len(priorities) == 2 and any(instance.is_master for instance in peers):
+            yield diagnostic_at(*(instance.at("priority") for instance in reversed(peers)),
+                     message=f"{name}: MASTER and BACKUP have the same priority {priorities[0]}: when the lost node returns, both briefly hold the addresses, and the higher address wins")
+        if len(peers) == 2 and len(set(priorities)) == 1 and not any(instance.is_master or instance.block.last("nopreempt")
+                                                               for instance in peers):
+            yield diagnostic_at(*(instance.at("priority") for instance in reversed(peers)), is_note=True,
+                     message=f"{name}: both directors have the priority {priorities[0]}: it is unpredictable which one holds the addresses")
+        tied = [instance for instance in peers if len(peers) > 2 and priorities.count(instance.priority) == 2]
+        if len(tied) == 2 and len(set(priorities)) > 1:
+            yield diagnostic_at(*(instance.at("priority") for instance in reversed(tied)),
+                     message=f"{name}: two of {len(peers)} directors have the priority {tied[0].priority}: when the master is lost, both briefly hold the addresses, and the higher address wins")
+        if pair := _outranked_master(peers):
+            yield diagnostic_at(*(instance.at("priority") for instance in pair),
+                     message=f"{name}: the initial MASTER has priority {pair[0].priority}, but the other director has {pair[1].priority}: it loses the addresses as soon as the other starts")
 
 
-def _other_way_round(told: list[Instance]) -> tuple[Instance, Instance] | None:
-    """(the only MASTER, who has the higher priority all the same)."""
-    masters, best = [one for one in told if one.is_master], max(told, key=lambda one: one.priority)
+def _outranked_master(peers: list[Instance]) -> tuple[Instance, Instance] | None:
+    """Return the only MASTER and the preempting instance that has a higher priority, if there are such."""
+    masters, best = [instance for instance in peers if instance.is_master], max(peers, key=lambda instance: instance.priority)
     return (masters[0], best) if len(masters) == 1 and masters[0].priority < best.priority and not best.waits else None
 
 
 @rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
-def torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What is to move together is so for one director only, or would rather be apart."""
+def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The directors have different sync groups, or a group's members prefer different directors."""
     groups: dict[int, dict[frozenset[str], tuple[str, list[Instance]]]] = {}
-    for name, told in instances(config).items():
-        for one in told:
-            mine = groups.setdefault(id(one.file), {})
-            if (group := one.synced) is not None:
-                key = next((names for names, (place, _) in mine.items() if place == one.file.at(group)), frozenset())
-                _, members = mine.pop(key, ("", []))
-                mine[key | {name}] = (one.file.at(group), [*members, one])
-    # a group of one moves nothing along
-    first, *others = [{names: told for names, told in mine.items() if len(names) > 1}
-                      for mine in groups.values()] or [{}]
-    is_told = next(RULES["sync-group-alone"](config, _budget), None) is not None
+    for name, grouped in instances(config).items():
+        for instance in grouped:
+            file_groups = groups.setdefault(id(instance.file), {})
+            if (group := instance.sync_group) is not None:
+                key = next((names for names, (location, _) in file_groups.items() if location == instance.file.at(group)), frozenset())
+                _, members = file_groups.pop(key, ("", []))
+                file_groups[key | {name}] = (instance.file.at(group), [*members, instance])
+    # A group with one member synchronises nothing.
+    first, *others = [{names: entry for names, entry in file_groups.items() if len(names) > 1}
+                      for file_groups in groups.values()] or [{}]
+    is_reported = next(RULES["sync-group-alone"](config, _budget), None) is not None
     for other in others:
-        if first.keys() != other.keys() and not is_told:
-            alone = [pair[0] for here, there in ((other, first), (first, other)) for names, pair in here.items()
-                     if names not in there]
-            yield diagnostic_at(*alone, message="the directors do not have the same sync groups: what moves together from one of "
-                                  "them does not from the other")
+        if first.keys() != other.keys() and not is_reported:
+            unmatched = [pair[0] for left, right in ((other, first), (first, other)) for names, pair in left.items()
+                     if names not in right]
+            yield diagnostic_at(*unmatched, message="the directors do not have the same sync groups: instances that move together on one director move separately on the other")
     for names, (_, members) in first.items():
-        told = [each for name, each in instances(config).items() if name in names]
-        best = {id(max(each, key=lambda one: one.priority).file) for each in told
-                if len({one.priority for one in each}) > 1}
-        if len(best) > 1 and not any(map(_other_way_round, told)):
-            yield diagnostic_at(*(one.at("priority") for one in members),
-                     message=f"{' and '.join(sorted(names))} are to move together, and prefer different directors: who "
-                          "has them is left to chance")
+        grouped = [candidates for name, candidates in instances(config).items() if name in names]
+        best = {id(max(candidates, key=lambda instance: instance.priority).file) for candidates in grouped
+                if len({instance.priority for instance in candidates}) > 1}
+        if len(best) > 1 and not any(map(_outranked_master, grouped)):
+            yield diagnostic_at(*(instance.at("priority") for instance in members),
+                     message=f"{' and '.join(sorted(names))} must move together, but prefer different directors: it is unpredictable which one holds them")
 
 
 @rule("weight-cannot-matter", "keepalived.conf(5), vrrp_script: weight; nopreempt; sync_group_tracking_weight", SHOWN_BY_KILL)
-def weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A check that fails, and the addresses stay."""
-    found: dict[str, tuple[str, ...]] = {}
+def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A health check has a weight that cannot trigger a failover."""
+    details: dict[str, tuple[str, ...]] = {}
     causes: dict[str, list[str]] = {}
-    for told in instances(config).values():
-        ranks = sorted(told, key=lambda one: -one.priority)
+    for peers in instances(config).values():
+        ranked = sorted(peers, key=lambda instance: -instance.priority)
         if len(config.keepalived) == 1:
-            ranks *= 2  # the other director is taken to be the same
-        if len(ranks) < 2:
+            ranked *= 2  # Assume that the other director has the same configuration.
+        if len(ranked) < 2:
             continue
-        best, other = ranks[:2]
-        for name, number, place in _weighed(config, best):
-            failed, its = (best.priority + number, other.priority) if number < 0 else (
-                best.priority, other.priority + number)
-            group = best.synced
+        best, other = ranked[:2]
+        for name, check_weight, location in _weighted_checks(config, best):
+            failed_priority, peer_priority = (best.priority + check_weight, other.priority) if check_weight < 0 else (
+                best.priority, other.priority + check_weight)
+            group = best.sync_group
             if best.priority == OWNER:
-                why = f"priority {OWNER} owns the address: weights are ignored", best.at("priority", "state")
+                reason = f"priority {OWNER} owns the address: weights are ignored", best.at("priority", "state")
             elif group is not None and _ignores_weights(group):
-                why = (f"{group.value} is a sync group without sync_group_tracking_weight, in which a check with a "
+                reason = (f"{group.value} is a sync group without sync_group_tracking_weight, in which a check with a "
                        "weight is ignored"), best.file.at(group)
-            elif failed >= its:
-                why = f"when the check fails, the director has {failed}, and the other {its}", place
+            elif failed_priority >= peer_priority:
+                reason = f"when the check fails, the director has priority {failed_priority}, and the other has {peer_priority}", location
             elif other.waits is not None:
-                why = ("the other has nopreempt: it takes nothing from a director that still sends adverts, whatever "
-                       "its priority; without a weight the check would end them"), other.file.at(other.waits)
+                reason = ("the other director has nopreempt, so it never takes over from one that still sends adverts, whatever its priority; a check without a weight would stop the adverts"), other.file.at(other.waits)
             else:
                 continue
-            same = [its for each in ranks[1:] for tracked, weighs, its in _weighed(config, each)
-                    if (tracked, weighs) == (name, number)]
-            if place not in found:
-                causes.setdefault(why[0], []).append(place)
-                found[place] = f"weight {number} of {name}", why[1], *same
-    for told in instances(config).values():
-        groups = [(one, one.synced) for one in told if one.synced is not None]
-        deaf = [(one, group) for one, group in groups if _ignores_weights(group) and any(_weighed(config, one))]
-        if deaf and max(told, key=lambda one: one.priority) not in [one for one, _ in deaf]:  # that one is told above
-            yield diagnostic_at(*(one.file.at(group) for one, group in deaf), *(one.file.at(group) for one, group in groups),
-                     message="sync_group_tracking_weight is not on all directors: where it is missing a check with a "
-                          "weight is ignored, and the addresses stay there when nothing answers")
-    for cause, places in causes.items():  # what one line is to blame for is one
-        beside = [found[place][1] for place in places]
-        others = [other for place in places for other in found[place][2:]]
-        yield diagnostic_at(*places, *others, *beside, message=f"{' and '.join(found[place][0] for place in places)} can't matter: "
-                                                 f"{cause}: the addresses stay where nothing answers")
+            peer_locations = [other_location for peer in ranked[1:] for tracked, tracked_weight, other_location in _weighted_checks(config, peer)
+                    if (tracked, tracked_weight) == (name, check_weight)]
+            if location not in details:
+                causes.setdefault(reason[0], []).append(location)
+                details[location] = f"weight {check_weight} of {name}", reason[1], *peer_locations
+    for peers in instances(config).values():
+        groups = [(instance, instance.sync_group) for instance in peers if instance.sync_group is not None]
+        ignoring = [(instance, group) for instance, group in groups if _ignores_weights(group) and any(_weighted_checks(config, instance))]
+        # The loop above reports the preferred director.
+        if ignoring and max(peers, key=lambda instance: instance.priority) not in [instance for instance, _ in ignoring]:
+            yield diagnostic_at(*(instance.file.at(group) for instance, group in ignoring), *(instance.file.at(group) for instance, group in groups),
+                     message="sync_group_tracking_weight is not set on all directors: where it is missing, a weighted check is ignored, and the addresses stay on a director whose service is down")
+    for cause, locations in causes.items():  # One diagnostic for each cause.
+        cause_locations = [details[location][1] for location in locations]
+        others = [other for location in locations for other in details[location][2:]]
+        yield diagnostic_at(*locations, *others, *cause_locations, message=f"{' and '.join(details[location][0] for location in locations)} has no effect: {cause}: the addresses stay on a director whose service is down")
 
 
 @rule("directors-differ", "keepalived.conf(5): the same virtual_router_id, advert_int and addresses on all", SHOWN_BY_NOTHING)
-def directors_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Directors that don't hear each other, or have different addresses."""
-    for name, told in instances(config).items():
-        first, *others = told
-        deaf = [found for other in others for found in _deaf(first, other)]
-        for places, text in (*deaf, *(() if deaf else _unheard(told))):
-            yield diagnostic_at(*places, message=f"{name}: {text}: the two do not take each other's adverts, and both have the "
-                                   "addresses")
+def check_directors_match(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The directors ignore each other's adverts, or have different virtual addresses."""
+    for name, peers in instances(config).items():
+        first, *others = peers
+        mismatches = [mismatch for other in others for mismatch in _advert_mismatches(first, other)]
+        for locations, reason in (*mismatches, *(() if mismatches else _unlisted_unicast_sources(peers))):
+            yield diagnostic_at(*locations, message=f"{name}: {reason}: the directors ignore each other's adverts, and both hold the addresses")
         for other in others:
-            mine, theirs = ({address.name.removesuffix("/32"): address for address in one.block.inside(*MOVES)}
-                            for one in (first, other))
-            if strange := mine.keys() ^ theirs.keys():
-                places = [one.file.at(next((told[word] for word in told if word in strange),
-                                           one.block.last("virtual_ipaddress") or one.block))
-                          for one, told in ((other, theirs), (first, mine))]
-                yield diagnostic_at(*places, message=f"{name}: not the same addresses: {', '.join(sorted(strange))}")
-            for word in mine.keys() & theirs.keys() if first.word("interface") == other.word("interface") else ():
-                cards = [told.words[told.words.index("dev") + 1:][:1] if "dev" in told.words else (
-                    one.word("interface"),) for one, told in ((first, mine[word]), (other, theirs[word]))]
-                if cards[0] != cards[1]:
-                    yield diagnostic_at(other.file.at(theirs[word]), first.file.at(mine[word]),
-                             message=f"{name}: {word} is on {' '.join(cards[1])} here and on {' '.join(cards[0])} there: "
-                                  "after a failover it is in another network")
+            first_addresses, other_addresses = ({address.name.removesuffix("/32"): address for address in instance.block.inside(*MOVES)}
+                            for instance in (first, other))
+            if differing := first_addresses.keys() ^ other_addresses.keys():
+                locations = [instance.file.at(next((addresses[key] for key in addresses if key in differing),
+                                           instance.block.last("virtual_ipaddress") or instance.block))
+                          for instance, addresses in ((other, other_addresses), (first, first_addresses))]
+                yield diagnostic_at(*locations, message=f"{name}: the directors have different addresses: {', '.join(sorted(differing))}")
+            for key in first_addresses.keys() & other_addresses.keys() if first.word("interface") == other.word("interface") else ():
+                interfaces = [directive.words[directive.words.index("dev") + 1:][:1] if "dev" in directive.words else (
+                    instance.word("interface"),) for instance, directive in ((first, first_addresses[key]), (other, other_addresses[key]))]
+                if interfaces[0] != interfaces[1]:
+                    yield diagnostic_at(other.file.at(other_addresses[key]), first.file.at(first_addresses[key]),
+                             message=f"{name}: {key} is on {' '.join(interfaces[1])} here, but on {' '.join(interfaces[0])} on the other director: after a failover it is in another network")
 
 
-def _deaf(first: Instance, other: Instance) -> Iterator[tuple[tuple[str, str], str]]:
-    """((the lines, that of ``other`` first), why they don't hear each other)."""
-    for (here, there), why in deaf(first, other):
-        yield (other.file.at(here), first.file.at(there)), why
+def _advert_mismatches(first: Instance, other: Instance) -> Iterator[tuple[tuple[str, str], str]]:
+    """Yield the two locations (that of ``other`` first) and the reason for each mismatch that blocks adverts."""
+    for (other_directive, first_directive), reason in deaf(first, other):
+        yield (other.file.at(other_directive), first.file.at(first_directive)), reason
     if first.version != other.version:
         return
-    peers = [{peer.name for peer in one.block.inside("unicast_peer")} for one in (first, other)]
+    peers = [{peer.name for peer in instance.block.inside("unicast_peer")} for instance in (first, other)]
     if len(peers[0]) == 1 and peers[0] == peers[1]:
         wrong = first if first.word("unicast_src_ip") in peers[0] else other
-        peer, its = (next(one.block.inside("unicast_peer"))
-                     for one in (wrong, first if wrong is other else other))
-        yield (wrong.file.at(peer), (first if wrong is other else other).file.at(its)), \
-            f"both send to {next(iter(peers[0]))} alone, which is one of them"
+        peer, other_peer = (next(instance.block.inside("unicast_peer"))
+                     for instance in (wrong, first if wrong is other else other))
+        yield (wrong.file.at(peer), (first if wrong is other else other).file.at(other_peer)), \
+            f"both send only to {next(iter(peers[0]))}, which is one of them"
         return
     if first.word("unicast_src_ip") and first.word("unicast_src_ip") == other.word("unicast_src_ip"):
         yield (other.at("unicast_src_ip"), first.at("unicast_src_ip")), \
@@ -284,73 +283,69 @@ def _deaf(first: Instance, other: Instance) -> Iterator[tuple[tuple[str, str], s
         return
 
 
-def _unheard(told: list[Instance]) -> Iterator[tuple[list[str], str]]:
-    """(the lines, why) of each director whose adverts another one does not take."""
-    found: dict[str, list[str]] = {}
-    for one, two in permutations(told, 2):
-        peers = list(one.block.inside("unicast_peer"))
-        source = two.word("unicast_src_ip")
-        if peers and source and source not in {peer.name for peer in peers}:
-            known = {other.word("unicast_src_ip") for other in told}
-            strange = next((peer for peer in peers if peer.name not in known), peers[0])
-            found.setdefault(source, []).extend((one.file.at(strange), two.at("unicast_src_ip")))
-    for source, places in found.items():
-        yield places, f"{source} is none of the other's unicast_peer"
+def _unlisted_unicast_sources(peers: list[Instance]) -> Iterator[tuple[list[str], str]]:
+    """Yield the locations and the reason for each director that is missing from another's unicast_peer."""
+    locations_by_source: dict[str, list[str]] = {}
+    for receiver, sender in permutations(peers, 2):
+        unicast_peers = list(receiver.block.inside("unicast_peer"))
+        source = sender.word("unicast_src_ip")
+        if unicast_peers and source and source not in {peer.name for peer in unicast_peers}:
+            known = {other.word("unicast_src_ip") for other in peers}
+            wrong_peer = next((peer for peer in unicast_peers if peer.name not in known), unicast_peers[0])
+            locations_by_source.setdefault(source, []).extend((receiver.file.at(wrong_peer), sender.at("unicast_src_ip")))
+    for source, locations in locations_by_source.items():
+        yield locations, f"{source} is not in the other director's unicast_peer"
 
 
 @rule("no-router-id", "keepalived.conf(5), virtual_router_id: from 1 to 255", SHOWN_BY_POWER_LOSS)
-def no_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An instance that keepalived leaves away."""
-    for one in (one for told in instances(config).values() for one in told):
-        number = one.word("virtual_router_id")
-        if not number.startswith("$") and not (number.isdigit() and 1 <= int(number) <= 255):
-            yield diagnostic_at(one.at("virtual_router_id"),
-                     message=f"{one.block.words[1]}: virtual_router_id {number or 'is missing'}: it is from 1 to 255: "
-                          "keepalived does not start with it")
+def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A VRRP instance has a missing or invalid virtual_router_id."""
+    for instance in (instance for peers in instances(config).values() for instance in peers):
+        router_id = instance.word("virtual_router_id")
+        if not router_id.startswith("$") and not (router_id.isdigit() and 1 <= int(router_id) <= 255):
+            yield diagnostic_at(instance.at("virtual_router_id"),
+                     message=f"{instance.block.words[1]}: virtual_router_id {router_id or 'is missing'}: it must be 1 to 255: keepalived does not start")
 
 
 @rule("router-id-twice", "keepalived.conf(5), virtual_router_id: unique on an interface", SHOWN_BY_POWER_LOSS)
-def same_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """Two instances of one director that answer to the same number on the same network."""
+def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Two VRRP instances of one director have the same virtual_router_id on one interface."""
     seen: dict[tuple[int, str, str, bool], Instance] = {}
-    for told in instances(config).values():
-        for one in told:
-            number = one.word("virtual_router_id")
-            key = (id(one.file), one.word("interface"), number, one.is_6)
-            if number and key in seen:
-                yield diagnostic_at(one.at("virtual_router_id"), seen[key].at("virtual_router_id"),
-                         message=f"{one.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id "
-                              f"{number} on {one.word('interface')}: keepalived does not start with it")
-            seen.setdefault(key, one)
+    for peers in instances(config).values():
+        for instance in peers:
+            router_id = instance.word("virtual_router_id")
+            key = (id(instance.file), instance.word("interface"), router_id, instance.is_6)
+            if router_id and key in seen:
+                yield diagnostic_at(instance.at("virtual_router_id"), seen[key].at("virtual_router_id"),
+                         message=f"{instance.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id {router_id} on {instance.word('interface')}: keepalived does not start")
+            seen.setdefault(key, instance)
 
 
 @rule("strict", "keepalived.conf(5), vrrp_strict, accept", SHOWN_BY_POWER_LOSS)
-def strict(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The protocol to the letter: whoever does not own the address drops what is sent to it."""
-    places, why = [], ""
-    for one in (one for told in instances(config).values() for one in told):
-        if not one.is_strict:
+def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Strict VRRP mode rejects unicast peers, or drops client traffic to the virtual addresses."""
+    locations, reason = [], ""
+    for instance in (instance for peers in instances(config).values() for instance in peers):
+        if not instance.is_strict:
             continue
-        here = next((one.file.at(told) for block in one.file.root.all("global_defs")
-                     for told in block.all("vrrp_strict")), one.at("strict_mode"))
-        if any(True for _ in one.block.all("unicast_peer")):
-            places, why = [*places, here], "unicast peers are refused by it: the instance is not there"
-        elif one.priority != OWNER and not (one.block.last("accept") and one.version == "3"):
-            places, why = [*places, here], "whatever clients send to the addresses is dropped, but for who has " \
-                                           f"priority {OWNER}"
-    if places:
-        yield diagnostic_at(*places, message=f"vrrp_strict: {why}")
+        location = next((instance.file.at(directive) for block in instance.file.root.all("global_defs")
+                     for directive in block.all("vrrp_strict")), instance.at("strict_mode"))
+        if any(True for _ in instance.block.all("unicast_peer")):
+            locations, reason = [*locations, location], "it does not allow unicast peers, so the instance is not created"
+        elif instance.priority != OWNER and not (instance.block.last("accept") and instance.version == "3"):
+            locations, reason = [*locations, location], f"client traffic to the addresses is dropped, except on a director with priority {OWNER}"
+    if locations:
+        yield diagnostic_at(*locations, message=f"vrrp_strict: {reason}")
 
 
 @rule("unknown-check", "keepalived.conf(5), track_script", SHOWN_BY_KILL)
-def track_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A check that is tracked and nowhere defined."""
-    handed = {one.source.name for one in config.keepalived if not any(True for _ in one.root.all("vrrp_instance"))}
-    for one in (one for told in instances(config).values() for one in told):
-        if not handed and any(True for _ in one.file.root.all(*INCLUDES)):
+def check_tracked_defined(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An instance tracks a script or process that is not defined."""
+    included_files = {file.source.name for file in config.keepalived if not any(True for _ in file.root.all("vrrp_instance"))}
+    for instance in (instance for peers in instances(config).values() for instance in peers):
+        if not included_files and any(True for _ in instance.file.root.all(*INCLUDES)):
             continue
-        for word in ("track_script", "track_process"):
-            for tracked in one.block.inside(word):
-                if defined(config, one.file, _TRACKS[word], tracked.name) is None:
-                    yield diagnostic_at(one.file.at(tracked), message=f"{word} {tracked.name}: there is no such {_TRACKS[word]}: "
-                                                        "nothing is checked")
+        for keyword in ("track_script", "track_process"):
+            for tracked in instance.block.inside(keyword):
+                if find_definition(config, instance.file, _TRACK_DEFINITIONS[keyword], tracked.name) is None:
+                    yield diagnostic_at(instance.file.at(tracked), message=f"{keyword} {tracked.name}: no such {_TRACK_DEFINITIONS[keyword]} is defined: nothing is checked")

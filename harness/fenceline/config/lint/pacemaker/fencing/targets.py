@@ -10,7 +10,7 @@ from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.devices import BMCS, fences, is_pdu
+from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing, is_pdu
 from fenceline.config.lint.numbering import swapped_nodes
 
 SWAPPED_BMCS_MESSAGE = "the BMCs of {} seem to be swapped: each BMC's address ends like the other node's address"
@@ -36,7 +36,7 @@ def check_swapped_targets(config: SourceConfig, _budget: float) -> Iterator[Diag
     """The fence devices of two nodes are swapped, so each powers off the other node."""
     cib = config.cib
     members = [short_name(name) for name in config.members]
-    if not fences(cib):
+    if not has_fencing(cib):
         return
     problems: dict[str, tuple[str, str]] = {}
     for device in cib.devices:
@@ -63,7 +63,7 @@ def check_swapped_targets(config: SourceConfig, _budget: float) -> Iterator[Diag
 def _swapped_bmc_addresses(config: SourceConfig) -> Iterator[Diagnostic]:
     """Report two BMCs that break the pattern by which BMC addresses follow node addresses."""
     devices = {short_name(fence_targets(device)[0]): device for device in config.cib.devices
-             if device.type in BMCS and len(fence_targets(device)) == 1}
+             if device.type in BMC_AGENTS and len(fence_targets(device)) == 1}
     if pair := swapped_nodes(config, {name: _device_address(device) for name, device in devices.items()}):
         yield diagnostic_at(*(devices[name].parameters["ip" if devices[name].value("ip") else "ipaddr"][1] for name in pair),
                  message=SWAPPED_BMCS_MESSAGE.format(" and ".join(pair)))
@@ -97,12 +97,12 @@ def _device_address(device: Primitive) -> str:
 def check_shared_outlet(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One outlet or virtual machine is mapped to two nodes."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
-    for device in config.cib.devices if fences(config.cib) else ():
+    for device in config.cib.devices if has_fencing(config.cib) else ():
         location = next((device.parameters[parameter][1] for parameter in ("pcmk_host_map", "port", "plug")
                       if parameter in device.parameters), device.location)
         # Each hypervisor has its own namespace of guest names.
         controller = _device_address(device) if is_pdu(device.type) or _device_address(device) else device.id
-        for host, plug in device_plugs(device) if device.type not in BMCS else ():
+        for host, plug in device_plugs(device) if device.type not in BMC_AGENTS else ():
             first, first_location = seen.setdefault((controller, plug), (host, location))
             if first != host:
                 yield diagnostic_at(location, first_location, message=f"{device.id}: {plug} is mapped to both {first} and {host}: fencing one of them powers off the other, or both")

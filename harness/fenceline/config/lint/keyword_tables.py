@@ -1,5 +1,7 @@
-"""Words of keepalived, DRBD, HAProxy and cman that are a slip away from those that these know. A word that is like none
-may be of another version."""
+"""Tables of the keywords that each product knows, and a helper that finds typos in block-structured files.
+
+The rules report only words that are close to a known keyword. Any other word may belong to another version.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +14,8 @@ from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.haproxy.proxies import sections
 
-#: What each of them knows, of any version.
-_WORDS = {name: frozenset(words.split()) for name, words in {
+#: The keywords of each product, in any version.
+KEYWORDS = {name: frozenset(tokens.split()) for name, tokens in {
     "keepalived": """
     accept advert_int alpha auth_pass auth_type authentication bind_port bindto connect_ip connect_port connect_timeout
     debug default_interface delay delay_before_retry delay_loop digest dont_track_primary dynamic_interfaces
@@ -33,7 +35,7 @@ _WORDS = {name: frozenset(words.split()) for name, words in {
     vrrp_garp_master_repeat vrrp_gna_interval vrrp_instance vrrp_iptables vrrp_mcast_group4 vrrp_mcast_group6
     vrrp_script vrrp_skip_check_adv_addr vrrp_strict vrrp_sync_group vrrp_track_file vrrp_track_process vrrp_version
     warmup weight HTTP_GET SSL_GET TCP_CHECK SMTP_CHECK MISC_CHECK DNS_CHECK UDP_CHECK PING_CHECK""",
-    # its blocks in which no names of people's own stand
+    # The keepalived blocks that contain only keywords, and no user-defined names.
     "blocks": """
     global_defs vrrp_instance vrrp_script vrrp_track_process vrrp_track_file vrrp_sync_group authentication
     virtual_server real_server url HTTP_GET SSL_GET TCP_CHECK SMTP_CHECK MISC_CHECK""",
@@ -69,14 +71,14 @@ _WORDS = {name: frozenset(words.split()) for name, words in {
     pacemaker ping ping_group quorum_server realtime record_config_changes record_pengine_inputs respawn rtprio serial
     stonith stonith_host syslogmsgfmt traditional_compression ucast ucast6 udp udpport use_apphbd use_logd uuidfrom
     warntime watchdog"""}.items()}
-#: {a word of ha.cf: (what it may say, in words)}
-_HEARTBEAT_TAKES = {
-    "auto_failback": (r"^(on|off|yes|no|true|false|y|n|1|0|legacy)$", "it is on, off or legacy"),
-    "mcast": (r"^\S+ (22[4-9]|23\d)\.", "a group is from 224.0.0.0 to 239.255.255.255")}
-#: Words of DRBD's that people's own names follow.
-_BEFORE_NAMES = ("connection", "host", "hosts", "include", "on", "resource", "resync-after", "stacked-on-top-of")
-#: {an element of cluster.conf: its attributes}
-_CMAN = {name: words.split() for name, words in {
+#: {ha.cf keyword: (pattern of its valid values, explanation)}
+_VALUE_PATTERNS = {
+    "auto_failback": (r"^(on|off|yes|no|true|false|y|n|1|0|legacy)$", "the value must be on, off or legacy"),
+    "mcast": (r"^\S+ (22[4-9]|23\d)\.", "the group must be between 224.0.0.0 and 239.255.255.255")}
+#: DRBD keywords that are followed by user-defined names.
+_KEYWORDS_BEFORE_NAMES = ("connection", "host", "hosts", "include", "on", "resource", "resync-after", "stacked-on-top-of")
+#: The valid attributes of each cluster.conf element.
+_ATTRIBUTES_BY_TAG = {name: tokens.split() for name, tokens in {
     "cluster": "name alias config_version", "cman": """two_node expected_votes quorum_dev_poll broadcast transport port
         cluster_id keyfile upgrading disallowed shutdown_timeout ccsd_poll debug""",
     "totem": """token consensus join token_retransmits_before_loss_const token_retransmit hold fail_recv_const secauth
@@ -93,74 +95,80 @@ _CMAN = {name: words.split() for name, words in {
     "ip": "address family monitor_link nfslock sleeptime disable_rdisc prefer_interface nfsrestart ref"}.items()}
 
 
-def _slips(file: BlockFile, block: Directive, known: frozenset[str], within: frozenset[str] | None) -> Iterator[
+def find_typos(file: BlockFile, block: Directive, known: frozenset[str], within: frozenset[str] | None) -> Iterator[
         tuple[str, str, str]]:
-    """(place, the word, what was meant) of what stands in ``block``, and in those blocks of it that are ``within``."""
-    there = {one.name for one in block.body or ()}
-    for one in block.body or ():
-        meant = "" if len(one.name) < 4 or one.name.startswith(("$", "@", "~")) else intended_name(one.name, known)
-        if meant and (one.body is not None or meant not in there):
-            yield file.at(one), one.name, meant
-        elif one.body is not None and (within is None or one.name in within):
-            yield from _slips(file, one, known, within)
+    """Yield ``(location, typo, intended keyword)`` for ``block`` and its nested blocks.
+
+    Args:
+        file: The file that contains the block.
+        block: The block to search.
+        known: The valid keywords.
+        within: Names of the nested blocks to search, or None for all.
+    """
+    present = {directive.name for directive in block.body or ()}
+    for directive in block.body or ():
+        intended = "" if len(directive.name) < 4 or directive.name.startswith(("$", "@", "~")) else intended_name(directive.name, known)
+        if intended and (directive.body is not None or intended not in present):
+            yield file.at(directive), directive.name, intended
+        elif directive.body is not None and (within is None or directive.name in within):
+            yield from find_typos(file, directive, known, within)
 
 
 @rule("keepalived-word-unknown", "keepalived.conf(5)", SHOWN_BY_POWER_LOSS)
-def of_directors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What keepalived reports when it starts, and ignores."""
-    for one in config.keepalived:
-        for place, word, meant in _slips(one, one.root, _WORDS["keepalived"], _WORDS["blocks"]):
-            yield diagnostic_at(place, message=f"there is no {word}, but {meant}: keepalived ignores it")
+def check_keepalived_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A keyword in keepalived.conf is misspelt."""
+    for file in config.keepalived:
+        for location, typo, intended in find_typos(file, file.root, KEYWORDS["keepalived"], KEYWORDS["blocks"]):
+            yield diagnostic_at(location, message=f"{typo} is not a keyword (did you mean {intended}?): keepalived ignores it")
 
 
 @rule("drbd-word-unknown", "drbd.conf(5)", SHOWN_BY_POWER_LOSS)
-def of_mirrors(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What drbdadm does not read, and nothing beside it."""
-    for one in config.drbd:
-        for place, word, meant in _slips(one, one.root, _WORDS["drbd"], None):
-            yield diagnostic_at(place, message=f"there is no {word}, but {meant}: drbdadm refuses the file")
-        for told in _unended(one.root):
-            yield diagnostic_at(one.at(told), message=f"there is no semicolon after {told.name}: drbdadm refuses the file")
+def check_drbd_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A DRBD keyword is misspelt, or a statement lacks its semicolon."""
+    for file in config.drbd:
+        for location, typo, intended in find_typos(file, file.root, KEYWORDS["drbd"], None):
+            yield diagnostic_at(location, message=f"{typo} is not a keyword (did you mean {intended}?): drbdadm rejects the file")
+        for directive in _unterminated(file.root):
+            yield diagnostic_at(file.at(directive), message=f"there is no semicolon after {directive.name}: drbdadm rejects the file")
 
 
-def _unended(block: Directive) -> Iterator[Directive]:
-    """What goes on with another word of DRBD's, as nothing ends it."""
-    for one in block.body or ():
-        yield from _unended(one)
-        if one.name in _WORDS["drbd"] and one.name not in _BEFORE_NAMES and set(one.words[1:]) & _WORDS["drbd"]:
-            yield one
+def _unterminated(block: Directive) -> Iterator[Directive]:
+    """Yield the statements that run on into another DRBD keyword, because their semicolon is missing."""
+    for directive in block.body or ():
+        yield from _unterminated(directive)
+        if directive.name in KEYWORDS["drbd"] and directive.name not in _KEYWORDS_BEFORE_NAMES and set(directive.words[1:]) & KEYWORDS["drbd"]:
+            yield directive
 
 
 @rule("heartbeat-word-unknown", "ha.cf(5); heartbeat's source, config.c: Illegal directive", SHOWN_BY_POWER_LOSS)
-def of_heartbeat(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """One such word, and heartbeat does not start."""
-    for one in config.ha_cf:
-        for line, words in one.lines:
-            if meant := intended_name(words[0].lower(), _WORDS["heartbeat"]):
-                yield diagnostic_at(one.at(line), message=f"there is no {words[0]}, but {meant}: heartbeat does not start")
-        for word, (known, what) in _HEARTBEAT_TAKES.items():
-            for line, words in one.all(word):
-                if words and not re.search(known, " ".join(words).lower()):
-                    yield diagnostic_at(one.at(line), message=f"{word} {' '.join(words)}: {what}: heartbeat does not start")
+def check_heartbeat_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A keyword in ha.cf is misspelt, or has an invalid value."""
+    for file in config.ha_cf:
+        for line, tokens in file.lines:
+            if intended := intended_name(tokens[0].lower(), KEYWORDS["heartbeat"]):
+                yield diagnostic_at(file.at(line), message=f"{tokens[0]} is not a keyword (did you mean {intended}?): heartbeat does not start")
+        for keyword, (pattern, explanation) in _VALUE_PATTERNS.items():
+            for line, tokens in file.all(keyword):
+                if tokens and not re.search(pattern, " ".join(tokens).lower()):
+                    yield diagnostic_at(file.at(line), message=f"{keyword} {' '.join(tokens)}: {explanation}: heartbeat does not start")
 
 
 @rule("proxy-word-unknown", "HAProxy, Configuration Manual: keywords", SHOWN_BY_POWER_LOSS)
-def of_proxies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What HAProxy does not start with: it runs on with what it read before, until it is started anew."""
-    for one in (one for file in sections(config) for one in file
-                if one.kind in ("global", "defaults", "frontend", "backend", "listen")):
-        for number, words in one.lines:
-            name = words[1] if words[0] == "no" and len(words) > 1 else words[0]
-            if len(name) > 3 and (meant := intended_name(name, _WORDS["haproxy"])):
-                yield diagnostic_at(one.source.at(number), message=f"there is no {name}, but {meant}: HAProxy does not start with it")
+def check_haproxy_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A keyword in haproxy.cfg is misspelt."""
+    for section in (section for file in sections(config) for section in file
+                if section.kind in ("global", "defaults", "frontend", "backend", "listen")):
+        for number, tokens in section.lines:
+            name = tokens[1] if tokens[0] == "no" and len(tokens) > 1 else tokens[0]
+            if len(name) > 3 and (intended := intended_name(name, KEYWORDS["haproxy"])):
+                yield diagnostic_at(section.source.at(number), message=f"{name} is not a keyword (did you mean {intended}?): HAProxy does not start")
 
 
 @rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
-def of_cman(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """What the schema does not know: cman does not start, or the default holds."""
+def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An attribute in cluster.conf is misspelt."""
     source, root = config.cluster_conf or (None, None)
-    for one in root.walk() if root is not None else ():
-        for word in one.attributes if one.tag in _CMAN else ():
-            if (meant := intended_name(word, _CMAN[one.tag])) and meant not in one.attributes:
-                yield diagnostic_at(source.at(one.line), message=f"<{one.tag}> has no {word}, but {meant}: cman does not start with "
-                                                   "it, or ignores it")
+    for element in root.walk() if root is not None else ():
+        for attribute in element.attributes if element.tag in _ATTRIBUTES_BY_TAG else ():
+            if (intended := intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])) and intended not in element.attributes:
+                yield diagnostic_at(source.at(element.line), message=f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not start, or ignores it")

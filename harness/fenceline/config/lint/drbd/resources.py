@@ -1,0 +1,242 @@
+"""Rules for DRBD resources: devices, addresses, connections and split-brain recovery."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import combinations
+
+from fenceline.config.source.cib_view import short_name
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
+from fenceline.config.source.source_config import SourceConfig, nodes_of
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.convert.corosynclinks import addresses_of
+from fenceline.config.convert.drbd import devices_of
+from fenceline.config.lint.addresses import floating_addresses
+from fenceline.config.lint.storage import DrbdResource, drbd_resources, mounted_devices
+
+#: Values of after-sb-* and rr-conflict that automatically discard one side's writes.
+_DISCARDING_POLICY = re.compile(r"discard-(younger-primary|older-primary|least-changes|node-\S+|local|remote)|violently(-as0p)?")
+
+
+def _per_host_values(block: Directive) -> Iterator[tuple[str, str, str, str, Directive]]:
+    """Yield ``(keyword, host, volume, value, directive)`` for each address, minor and disk, which must be unique per
+    host.
+    """
+    hosts = [on for on in block.all("on") if on.body is not None]
+    for host in hosts:
+        volumes = [host, *host.all("volume"), block, *block.all("volume")]
+        for keyword in ("device", "disk"):
+            for outer in volumes:
+                for directive in outer.all(keyword):
+                    if directive.body is None and directive.value and directive.words[-1] not in ("none", "/dev/null"):
+                        value = re.sub(r"^/dev/drbd|minor\s+", "", directive.words[-1])
+                        yield keyword, host.value, _volume_suffix(outer), value, directive
+        for outer in volumes:
+            for directive in outer.all("meta-disk"):
+                if "internal" not in directive.words:
+                    yield "meta-disk", host.value, _volume_suffix(outer), "".join(directive.words[1:]), directive
+        for directive in host.all("address"):
+            yield "address", host.value, "", directive.words[-1], directive
+
+
+def _volume_suffix(block: Directive) -> str:
+    """Return a suffix such as " volume 1" for a volume block. Return "" for volume 0 and for other blocks."""
+    return f" volume {block.value}" if block.name == "volume" and block.value != "0" else ""
+
+
+def _connection_hosts(connection: Directive) -> list[str]:
+    """Return the hosts that ``connection`` joins, including those in its ``path`` sections."""
+    return [short_name(end.words[1]) for outer in (connection, *connection.all("path")) for end in outer.all("host")
+            if len(end.words) > 1]
+
+
+def _defines(block: Directive, host: Directive, keyword: str) -> bool:
+    """Return whether the resource ``block`` sets ``keyword`` for ``host``. A section of that name does not count."""
+    scopes = (block, host, *block.all("volume"), *host.all("volume"))
+    return any(directive.body is None for outer in scopes for directive in outer.all(keyword))
+
+
+@rule("drbd-refuses", "drbdadm(8): conflicting use of an address, a device or a disk", SHOWN_BY_POWER_LOSS)
+def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A DRBD device, disk or address is missing, invalid, or used twice on one host."""
+    seen: dict[tuple[str, str, str], tuple[str, str]] = {}
+    conflicts: dict[str, tuple[str, str]] = {}
+    for resource in drbd_resources(config):
+        if resource.is_stacked:
+            continue
+        for keyword, host, volume, value, directive in _per_host_values(resource.block):
+            label = resource.block.value + volume
+            name, location = seen.setdefault((keyword, host, value), (label, resource.file.at(directive)))
+            if name != label:
+                conflicts.setdefault(resource.file.at(directive), (location, (
+                    f"{name} and {label} have the same {keyword} on {host} ({directive.words[-1]}): drbdadm rejects both")))
+    for location, (first, text) in conflicts.items():
+        yield diagnostic_at(location, first, message=text)
+    for resource in drbd_resources(config):
+        hosts = [] if resource.is_stacked else [on for on in resource.block.all("on") if on.body is not None]
+        has_connections = any(map(_connection_hosts, resource.block.all("connection")))
+        for keyword in ("device", "disk", *(() if has_connections else ("address",))):
+            if missing := [host for host in hosts if not _defines(resource.block, host, keyword)]:
+                yield diagnostic_at(*(resource.file.at(host) for host in missing), resource.file.at(resource.block),
+                         message=f"{resource.block.value}: no {keyword} is set for {' and '.join(host.value for host in missing)}: drbdadm rejects the resource")
+        for address in (directive for on in hosts for directive in on.all("address")):
+            port = re.search(r":(\d+)$", address.words[-1])
+            if port is None or not 0 < int(port[1]) < 65536:
+                yield diagnostic_at(resource.file.at(address), message=f"{resource.block.value}: {address.value} has no port from 1 to 65535: drbdadm rejects the resource")
+
+
+@rule("drbd-drops-writes", "drbd.conf(5), after-sb-0pri, after-sb-1pri, after-sb-2pri, rr-conflict", SHOWN_BY_REPLICATION_LOSS)
+def check_split_brain_policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A split-brain recovery policy automatically discards one side's writes."""
+    locations: dict[str, str] = {}
+    for resource in drbd_resources(config):
+        for file, directive in resource.all(("net",), "after-sb-0pri", "after-sb-1pri", "after-sb-2pri", "rr-conflict"):
+            if _DISCARDING_POLICY.fullmatch(directive.value):
+                locations.setdefault(file.at(directive), f"{directive.name} {directive.value}")
+    for location, policy in locations.items():
+        # Many guides recommend an automatic choice while neither node is primary.
+        yield diagnostic_at(location, is_note=policy.startswith("after-sb-0pri"),
+                 message=f"{policy}: after a split brain, the writes of one side are discarded without confirmation")
+
+
+@rule("drbd-primary-at-boot", "drbd.conf(5), become-primary-on: not with a cluster manager", SHOWN_BY_REJOIN)
+def check_become_primary_on(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """become-primary-on promotes a DRBD resource that the cluster also manages."""
+    locations = dict.fromkeys((file.at(directive), directive.value) for resource in drbd_resources(config)
+                           for file, directive in resource.all(("startup",), "become-primary-on"))
+    clustered = config.cib is None or any(resource.type == "drbd" for resource in config.cib.resources)
+    for location, value in locations if clustered else ():
+        yield diagnostic_at(location, message=f"become-primary-on {value}: DRBD's init script promotes a resource that the cluster manages: a booting node may become primary next to the active node")
+
+
+@rule("drbd-other-address", "drbd.conf(5), address: it belongs to the host whose section contains it", SHOWN_BY_POWER_LOSS)
+def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """DRBD hosts have swapped addresses, or addresses in different networks."""
+    nodes = nodes_of(config.corosync) if config.corosync else []
+    owners = {address: short_name(name.value) for node in nodes if (name := node.last("name", "name:"))
+              for address in addresses_of(node).values()}
+    links = {address: link for node in nodes for link, address in addresses_of(node).items()}
+    addresses_by_resource = [(resource, [(on, address) for on in resource.block.all("on") if (address := on.last("address"))])
+             for resource in drbd_resources(config) if not resource.is_stacked]
+    yield from _inconsistent_addresses([(resource, host_addresses) for resource, host_addresses in addresses_by_resource if len({_ip_address(address) for _, address in host_addresses}) == len(host_addresses)
+                        and not any(_ip_address(address) in owners for _, address in host_addresses)])
+    for resource, host_addresses in addresses_by_resource:
+        host_links = [links.get(_ip_address(address), "") for _, address in host_addresses]
+        if all(host_links) and len(set(host_links)) > 1:
+            # Blame the host that is alone in its network, or the later of two.
+            outlier = min(reversed(range(len(host_links))), key=lambda index: host_links.count(host_links[index]))
+            yield diagnostic_at(resource.file.at(host_addresses[outlier][1]), *(resource.file.at(address) for _, address in host_addresses),
+                     message=f"{resource.block.value}: {host_addresses[outlier][1].words[-1]} is in another network than the other node's address: the nodes may not connect, and the loss of either network disconnects them")
+        wrong = [on.value for on, address in host_addresses
+                 if owners.get(_ip_address(address), short_name(on.value)) != short_name(on.value)]
+        if len(wrong) > 1:
+            yield diagnostic_at(*(resource.file.at(address) for on, address in host_addresses if on.value in wrong),
+                     message=f"{resource.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect")
+
+
+def _inconsistent_addresses(addresses_by_resource: list[tuple[DrbdResource, list[tuple[Directive, Directive]]]]) -> Iterator[Diagnostic]:
+    """Report resources that disagree about the nodes' addresses, for addresses that the nodelist does not have."""
+    seen: dict[str, tuple[str, str]] = {}
+    networks: dict[tuple[str, str], tuple[str, str]] = {}
+    for resource, host_addresses in addresses_by_resource:
+        wrong = []
+        for (on, address), (_, other) in zip(host_addresses, reversed(host_addresses), strict=True):
+            host, location = seen.setdefault(_ip_address(address), (short_name(on.value), resource.file.at(address)))
+            # The network in which another resource connects this host to the same peer.
+            first_network, first_location = networks.setdefault((short_name(on.value), _ip_address(other)), (_network_prefix(address), resource.file.at(address)))
+            if host != short_name(on.value) or (first_network == _network_prefix(other) != _network_prefix(address)):
+                wrong.append((resource.file.at(address), location if host != short_name(on.value) else first_location, address))
+        if wrong:
+            yield diagnostic_at(*(location for location, _, _ in wrong), *(location for _, location, _ in wrong),
+                     message=f"{resource.block.value}: {' and '.join(_ip_address(address) for _, _, address in wrong)}: another resource uses a different address for the node: the hosts probably cannot connect")
+
+
+def _network_prefix(address: Directive) -> str:
+    return _ip_address(address).rpartition(".")[0]
+
+
+def _ip_address(address: Directive) -> str:
+    """Return a DRBD ``address`` without its port."""
+    return re.sub(r":\d+$", "", address.words[-1])
+
+
+@rule("drbd-fenced-by-old-script", "drbd-utils, scripts/crm-fence-peer.sh: it reads the disks' states in /proc/drbd, "
+      "where DRBD 9 has none", SHOWN_BY_REPLICATION_LOSS)
+def check_fence_peer_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """DRBD 9 uses the fence-peer handler of DRBD 8.4, which always fails."""
+    locations: dict[str, list[str]] = {}
+    for resource in drbd_resources(config):
+        if resource.value(("net", "disk"), "fencing") not in ("resource-only", "resource-and-stonith"):
+            continue  # The handler is never called.
+        is_drbd9 = any(True for on in resource.block.all("on") for _ in on.all("node-id")) or any(
+            True for _ in resource.block.all("connection-mesh"))
+        for file, directive in resource.all(("handlers",), "fence-peer")[-1:] if is_drbd9 else ():
+            if re.search(r"/crm-fence-peer\.sh\b", directive.value):
+                locations.setdefault(file.at(directive), []).append(resource.block.value)
+    for location, names in locations.items():
+        yield diagnostic_at(location, message=f"{', '.join(names)}: crm-fence-peer.sh is for DRBD 8.4, but this is DRBD 9: it finds no disk states and bans no node; use crm-fence-peer.9.sh")
+
+
+@rule("drbd-stacked-wrong", "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address", SHOWN_BY_POWER_LOSS)
+def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A stacked DRBD resource has an undefined lower resource, or an address that does not fail over."""
+    known = [resource.block.value for resource in drbd_resources(config)]
+    floating = floating_addresses(config)
+    for resource in drbd_resources(config):
+        for block in resource.block.all("stacked-on-top-of"):
+            address = block.last("address")
+            ip = re.sub(r":\d+$", "", address.words[-1]) if address else ""
+            if block.value not in known:
+                yield diagnostic_at(resource.file.at(block), message=f"{resource.block.value}: the resource {block.value} is not defined (defined: {', '.join(name for name in known if name != resource.block.value)})")
+            elif floating and ip and ip not in floating:
+                yield diagnostic_at(resource.file.at(address), message=f"{resource.block.value}: {ip} is not a floating address ({', '.join(sorted(floating))}): the third site is disconnected after a failover")
+
+
+@rule("drbd-lower-disk", "DRBD user's guide: a file system is made and mounted on the DRBD device", SHOWN_BY_REPLICATION_LOSS)
+def check_backing_disk_unused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The backing device of a DRBD resource is mounted or exported directly, which bypasses replication."""
+    disks = {directive.words[-1]: resource.block.value for resource in drbd_resources(config) if not resource.is_stacked
+             for outer in (resource.block, *resource.block.all("on", "volume")) for directive in outer.all("disk")
+             if directive.body is None}
+    lower_names = {block.value for resource in drbd_resources(config) for block in resource.block.all("stacked-on-top-of")}
+    lower_devices = {device: resource.block.value for resource in drbd_resources(config) if resource.block.value in lower_names
+             for device in devices_of(resource.block)}
+    resources = config.cib.resources if config.cib else []
+    logical_units = [(resource.value("path"), "", resource.parameters["path"][1]) for resource in resources
+             if resource.type == "iSCSILogicalUnit" and "path" in resource.parameters]
+    for device, _, location in (*mounted_devices(config), *logical_units):
+        if device in lower_devices:
+            yield diagnostic_at(location, message=f"{device} is used directly, but another DRBD resource is stacked on it ({lower_devices[device]}): its writes are not replicated to the third site")
+        if device in disks:
+            yield diagnostic_at(location, message=f"{device} is used directly, but is the backing disk of the DRBD resource {disks[device]}: its writes are not replicated to the other node")
+
+
+@rule("drbd-not-connected", "drbd.conf(5), DRBD 9: node-id, connection-mesh, connection", SHOWN_BY_POWER_LOSS)
+def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """DRBD 9 hosts have duplicate node ids, or a connection is missing or names an unknown host."""
+    # Stacked resources are connected through the hosts of their lower resources.
+    for resource in (resource for resource in drbd_resources(config) if not resource.is_stacked):
+        hosts = {short_name(keyword): on for on in resource.block.all("on") if on.body is not None for keyword in on.words[1:]}
+        seen: dict[str, Directive] = {}
+        for on in hosts.values():
+            directive = on.last("node-id")
+            first = seen.setdefault(directive.value, directive) if directive is not None else None
+            if first is not directive:
+                yield diagnostic_at(resource.file.at(directive), resource.file.at(first),
+                         message=f"{resource.block.value}: two nodes have the node-id {directive.value}: drbdadm rejects the resource")
+        meshes = [directive for mesh in resource.block.all("connection-mesh") for directive in mesh.all("hosts")]
+        connections = [(directive, list(map(short_name, directive.words[1:]))) for directive in meshes]
+        connections += [(connection, _connection_hosts(connection)) for connection in resource.block.all("connection")]
+        for directive, names in connections:
+            unknown = [name for name in names if name not in hosts]
+            # Another rule reports a host section whose name differs from the member's.
+            if unknown and not (set(unknown) <= set(config.members) and set(hosts) - set(config.members)):
+                yield diagnostic_at(resource.file.at(directive), message=f"{resource.block.value}: {', '.join(unknown)} has no host section (found: {', '.join(hosts)}): drbdadm rejects the resource")
+        if len(hosts) < 3 or any(set(names) - hosts.keys() for _, names in connections):
+            continue
+        missing = [f"{left} and {right}" for left, right in combinations(hosts, 2)
+                   if not any({left, right} <= set(names) for _, names in connections)]
+        if missing:
+            yield diagnostic_at(*(resource.file.at(directive) for directive, _ in connections or [(resource.block, [])]),
+                     message=f"{resource.block.value}: no connection between {', '.join(missing)}: writes on one never reach the other")
