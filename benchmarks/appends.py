@@ -98,7 +98,7 @@ def measure(topology: Topology, records: int, driver: str) -> Iterator[Row]:
         cluster = Cluster(topology, EventLog(), Path(scratch) / "consoles", ClusterOptions(driver))
         cluster.up()
         try:
-            cluster.ledger.stop()  # our own client's records would be in the way
+            cluster.append_client.stop()  # our own client's records would be in the way
             folder = next(iter(topology.cluster_mountpoints))
             for locked in (False, True):
                 yield appended(cluster, f"{folder}/bench-{int(locked)}.txt", records, locked)

@@ -41,9 +41,9 @@ def relocate(cluster: Cluster, node: str) -> None:
         FencelineError: it does not get there.
     """
     cluster.stack.move("web", node)
-    cluster.services.await_answer_of("web", node)
+    cluster.services.wait_for_reply_from("web", node)
     cluster.stack.clear_moves("web")
-    cluster.waits.whole(cluster.boot_deadline)
+    cluster.waits.healthy(cluster.boot_deadline)
 
 
 def measure() -> dict[str, float]:

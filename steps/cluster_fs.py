@@ -95,7 +95,7 @@ def froze(context: ScenarioContext) -> None:
 @then(phrase(r"every node reads the same of <service>"))
 def reads_the_same(context: ScenarioContext, service: str) -> None:
     since = context.clock.now_ns()
-    context.cluster.ledger.read_back(service)
+    context.cluster.append_client.read_back(service)
     read = {event.data.get("from") for event in context.run.log.events()
             if event.kind == "ledger.read" and event.data["service"] == service and event.data["sent_ns"] >= since}
     missing = [node for node in context.cluster.topology.cluster_nodes if node not in read]
@@ -106,6 +106,6 @@ def reads_the_same(context: ScenarioContext, service: str) -> None:
 
 @then(phrase(r"the nodes read different things of <service>"))
 def reads_differ(context: ScenarioContext, service: str) -> None:
-    context.cluster.ledger.read_back(service)
+    context.cluster.append_client.read_back(service)
     if not context.judge.is_broken("same on every node"):
         raise AssertionError(f"same on every node: {context.judge.finding('same on every node').reason}")

@@ -102,7 +102,7 @@ def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) ->
 
 
 def _lost(context: ScenarioContext, service: str) -> list[Event]:
-    assert context.cluster.ledger.read_back(service), f"the ledger of {service} could not be read"
+    assert context.cluster.append_client.read_back(service), f"the ledger of {service} could not be read"
     lost = lost_records(build_history(context.run.log.events(), context.cluster.topology), service)
     context.say(f"{len(lost)} acknowledged records of {service} are lost")
     return lost

@@ -37,12 +37,12 @@ def more_records_acknowledged(context: ScenarioContext, count: str, service: str
 @then(phrase(r"no acknowledged record of <service> is lost"))
 def nothing_lost(context: ScenarioContext, service: str) -> None:
     # the promise is about all that was written, also to the others
-    for name in dict.fromkeys([service, *context.cluster.ledger.services]):
-        context.cluster.ledger.read_back(name)
+    for name in dict.fromkeys([service, *context.cluster.append_client.services]):
+        context.cluster.append_client.read_back(name)
     assert_promise(context, _PROMISE)
 
 
 @then(phrase(r"acknowledged records of <service> are lost"))
 def something_lost(context: ScenarioContext, service: str) -> None:
-    context.cluster.ledger.read_back(service)
+    context.cluster.append_client.read_back(service)
     assert context.judge.is_broken(_PROMISE), f"{_PROMISE}: {context.judge.finding(_PROMISE).reason}"

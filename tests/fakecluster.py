@@ -77,7 +77,7 @@ class FakeCluster:
         self.driver = SimpleNamespace(name="fake", slowdown=1.0, boot_time=0.0)
         self.capture = SimpleNamespace(start=lambda folder: folder.mkdir(), stop=lambda: (consoles.parent / "stopped")
                                        .touch())
-        self.ledger = SimpleNamespace(services=("web",), read_back=lambda service: log.record(
+        self.append_client = SimpleNamespace(services=("web",), read_back=lambda service: log.record(
             "client", None, "ledger.unread", {"service": service, "error": "a fake"}))
         self.fabric = SimpleNamespace(namespace="fl-0badcafe")
         self.bmc_password = "secret"

@@ -278,7 +278,7 @@ class FakeAgents:
     def holdings_of(self, node: str) -> list[str]:
         return self.cluster.holdings.get(node, [])
 
-    def shut_out(self, host: str) -> list[tuple[str, str]]:
+    def locked_out_nodes(self, host: str) -> list[tuple[str, str]]:
         return []
 
 
@@ -290,10 +290,10 @@ class FakeServices(Services):
 
 
 class FakeWaits(Waits):
-    def routed(self, within: float) -> None:
+    def routed_replies(self, within: float) -> None:
         pass
 
-    def whole(self, within: float) -> float:
+    def healthy(self, within: float) -> float:
         cluster = self._cluster
         return cluster.poll(lambda: not cluster.problems(), within, f"a whole cluster; {cluster.problems()}")
 
@@ -305,7 +305,7 @@ class FakeCluster:
     is_running = Cluster.is_running
     power_on = Cluster.power_on
     state = Cluster.state
-    _stretched = Cluster._stretched
+    _stretched = Cluster._scaled
     problems = Cluster.problems
 
     def __init__(self, topology: Topology, log: EventLog, consoles: Path, options: Any = None,
@@ -319,7 +319,7 @@ class FakeCluster:
         self.fabric = FakeFabric(self)
         self.bmcs = FakeBmcs()
         self.pdus = FakePdus()
-        self.capture, self.ledger, self.client = FakeObserver(), FakeObserver(), FakeObserver()
+        self.capture, self.append_client, self.client = FakeObserver(), FakeObserver(), FakeObserver()
         self.driver = SimpleNamespace(name="uml", slowdown=1.0, boot_time=0.0)
         self.bmc_password = "secret"
         self.owners = {service: topology.preferred_nodes(service)[0] for service in topology.services}

@@ -56,9 +56,9 @@ class Night:
         self.script.write_text(json.dumps(script or {}))
         self.lines: list[str] = []
         self.reaped = 0
-        self.ledger = CampaignStore(folder, plan)
+        self.append_client = CampaignStore(folder, plan)
         crew = WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(self.script)), plan.clusters)
-        self.campaign = Campaign(folder, plan, self.ledger, crew, repertoire, log_progress=self.lines.append,
+        self.campaign = Campaign(folder, plan, self.append_client, crew, repertoire, log_progress=self.lines.append,
                                  reap=self._reap, **more)
 
     def _reap(self) -> None:
@@ -91,7 +91,7 @@ def test_the_same_plan_plays_the_same_schedules(tmp_path):
     for name in ("one", "other"):
         night = Night(tmp_path / name)
         night.run()
-        texts.append([entry.schedule for entry in night.ledger.episodes()])
+        texts.append([entry.schedule for entry in night.append_client.episodes()])
     assert texts[0] == texts[1] and len(set(texts[0])) == 6
 
 
@@ -130,7 +130,7 @@ def test_after_kill_9_it_goes_on_where_it_was(tmp_path):
     """The whole campaign is killed in the middle of an episode, and begun again."""
     folder = tmp_path / "night"
     night = Night(folder, {"takes": 0.3, "3": "hang"})
-    night.ledger.close()
+    night.append_client.close()
     code = (f"import sys; sys.path.insert(0, {str(ROOT)!r}); from pathlib import Path; "
             f"from tests.chaos.test_campaign import go_on; go_on(Path({str(folder)!r}))")
     process = subprocess.Popen([sys.executable, "-c", code], start_new_session=True, stdout=subprocess.PIPE, text=True)
@@ -146,15 +146,15 @@ def test_after_kill_9_it_goes_on_where_it_was(tmp_path):
             continue
     before = {number: count for number, count in Counter(night.played).items()}
     again = Night(folder, {"takes": 0.0})
-    done = {entry.number: entry.outcome for entry in again.ledger.episodes() if entry.outcome is not None}
+    done = {entry.number: entry.outcome for entry in again.append_client.episodes() if entry.outcome is not None}
     assert done and len(done) < 6
-    schedules = {entry.number: entry.schedule for entry in again.ledger.episodes()}
+    schedules = {entry.number: entry.schedule for entry in again.append_client.episodes()}
     found = again.run()
     assert [outcome.verdict for outcome in found] == [Verdict.PASS] * 6
     after = Counter(again.played)
     assert all(after[number] == before[number] for number in done), "what has an outcome is not played again"
     assert after[3] == before[3] + 1 and again.reaped == 1
-    assert all(entry.schedule == schedules.get(entry.number, entry.schedule) for entry in again.ledger.episodes())
+    assert all(entry.schedule == schedules.get(entry.number, entry.schedule) for entry in again.append_client.episodes())
 
 
 def go_on(folder) -> None:
@@ -166,7 +166,7 @@ def go_on(folder) -> None:
 
 def test_an_outcome_that_was_kept_and_not_written_down_counts(tmp_path):
     night = Night(tmp_path / "night")
-    night.ledger.begin(0, "topology: web-iscsi\nprofile: power\nactions: []\n", "2026-01-01T00:00:00")
+    night.append_client.begin(0, "topology: web-iscsi\nprofile: power\nactions: []\n", "2026-01-01T00:00:00")
     save_outcome(night.folder / EPISODES / "00000", Outcome(Verdict.PASS, "kept", seconds=7.0))
     assert night.run()[0].reason == "kept"
     assert 0 not in night.played and night.reaped == 0
@@ -216,7 +216,7 @@ def test_the_budget_of_the_disk_is_kept_to_and_the_first_of_each_kind_goes_last(
     night.run()
     assert size_bytes(night.folder / EPISODES) <= 22_000
     kept = {path.parent.parent.name for path in night.folder.glob(f"{EPISODES}/*/run/events.jsonl")}
-    first = next(entry.number for entry in night.ledger.episodes() if entry.outcome.failed)
+    first = next(entry.number for entry in night.append_client.episodes() if entry.outcome.failed)
     assert f"{first:05d}" in kept and len(kept) < 6
     assert any("the disk's budget" in line for line in night.lines)
 
@@ -252,7 +252,7 @@ def stock(tmp_path, name: str, script: dict):
     night = Night(tmp_path / name, script)
     night.run()
     with open_chaos_history(tmp_path / "history.sqlite") as memory:
-        found = summarize(name, list(night.ledger.episodes()), memory)
+        found = summarize(name, list(night.append_client.episodes()), memory)
         return found, campaign_page(found, memory, night.folder)
 
 
@@ -290,7 +290,7 @@ def test_too_little_is_told(tmp_path):
         update={"episodes": 1, "least": 1}))
     night.run()
     with open_chaos_history(tmp_path / "history.sqlite") as memory:
-        found = summarize("night", list(night.ledger.episodes()), memory)
+        found = summarize("night", list(night.append_client.episodes()), memory)
     assert found.status == 3 and found.inconclusive_reason == (
         "0 of 1 episodes passed or failed; at least 1 were wanted (1 BROKEN)")
 

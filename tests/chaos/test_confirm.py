@@ -35,7 +35,7 @@ def again_on(night: Night, driver: str, script: dict, times: int = 2) -> dict:
     path = night.folder / f"{driver}.json"
     path.write_text(json.dumps(script))
     said: dict = {}
-    confirm(night.folder, PLAN, night.ledger, WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(path)), 2),
+    confirm(night.folder, PLAN, night.append_client, WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(path)), 2),
             driver, times, said)
     return said
 
@@ -65,7 +65,7 @@ def test_what_was_played_again_is_not_played_a_third_time(tmp_path):
 def test_nothing_found_nothing_is_played(tmp_path):
     night = Night(tmp_path / "night")
     night.run()
-    assert not first_episode_per_finding(night.ledger.episodes()) and again_on(night, "uml", {}) == {}
+    assert not first_episode_per_finding(night.append_client.episodes()) and again_on(night, "uml", {}) == {}
     assert not (night.folder / "again-uml").exists()
 
 
@@ -73,9 +73,9 @@ def test_the_page_and_the_last_lines_tell_it(tmp_path, capsys):
     night = found_night(tmp_path / "night")
     said = again_on(night, "uml", {"0": "fail"})
     with open_chaos_history(tmp_path / "history.sqlite") as memory:
-        stock = summarize("night", list(night.ledger.entries()), memory, confirmations=said)
+        stock = summarize("night", list(night.append_client.entries()), memory, confirmations=said)
         assert "<td>uml: 1 of 2</td>" in campaign_page(stock, memory, night.folder)
-    write_night(night.folder, night.ledger, tmp_path / "history.sqlite", 1, said)
+    write_night(night.folder, night.append_client, tmp_path / "history.sqlite", 1, said)
     assert "played again, uml: 1 of 2" in capsys.readouterr().out
 
 

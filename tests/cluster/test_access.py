@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.cluster.access import end_connections, write_access
+from fenceline.cluster.access import close_ssh_connections, write_access
 from fenceline.model.load import load_topology
 
 
@@ -42,4 +42,4 @@ def test_a_command_runs_where_the_machines_are(folder):
 
 def test_connections_that_are_gone_are_no_trouble(folder):
     (folder / "ssh-rs-01").touch()
-    end_connections(folder)
+    close_ssh_connections(folder)

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.cluster.builder import Plan, Secrets, make_folder
+from fenceline.cluster.builder import MachinePlan, Secrets, make_folder
 from fenceline.journal.journal import Journal, open_entries
 from fenceline.model.load import load_topology
 
@@ -23,7 +23,7 @@ def plan(tmp_path):
     driver = SimpleNamespace(boot_time=4.0, seed=lambda seed: seed.setup.append("the driver's own"))
     topology = load_topology("web-iscsi")
     images = {node: SimpleNamespace(rootfs=tmp_path / node, boots_itself=False) for node in topology.nodes}
-    made = Plan(topology, Secrets(bytes(32)), images, fabric, stack, driver, tmp_path, tmp_path / "consoles")
+    made = MachinePlan(topology, Secrets(bytes(32)), images, fabric, stack, driver, tmp_path, tmp_path / "consoles")
     return SimpleNamespace(plan=made, seeded=seeded)
 
 

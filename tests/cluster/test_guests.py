@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.cluster.guests import Guests, changes
+from fenceline.cluster.guests import Guests, changed_versions
 from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.machines.image.guest_image import GuestImage
@@ -26,7 +26,7 @@ def test_nodes_of_two_releases_are_told_as_such(tmp_path):
     made = guests(tmp_path, "trixie")
     assert [image.key for image in made.all_images()] == ["bookworm", "trixie"]
     assert made.are_as_built and made.versions("uml")["pacemaker"] == "bookworm"
-    made.images["rs-02"] = made.newer("rs-02")
+    made.images["rs-02"] = made.upgrade_image("rs-02")
     assert not made.are_as_built
     assert made.versions("uml") | {"user-mode-linux": ""} == {
         "image": "bookworm and trixie", "kernel": "7.2.7", "user-mode-linux": "", "pacemaker": "bookworm and trixie",
@@ -38,12 +38,12 @@ def test_nodes_of_two_releases_are_told_as_such(tmp_path):
 def test_there_must_be_something_to_upgrade_to(tmp_path, release, said):
     made = guests(tmp_path, release)
     with pytest.raises(ClusterError, match=said):
-        made.newer("rs-01")
+        made.upgrade_image("rs-01")
 
 
 def test_an_upgrade_promises_what_it_changes(tmp_path):
     made = guests(tmp_path, "trixie")
-    assert changes(made.images["rs-01"], made.newer("rs-01"), "uml") == {"image": "trixie", "pacemaker": "trixie"}
+    assert changed_versions(made.images["rs-01"], made.upgrade_image("rs-01"), "uml") == {"image": "trixie", "pacemaker": "trixie"}
 
 
 def test_a_disk_of_ones_own_boots_on_libvirt_only(tmp_path):

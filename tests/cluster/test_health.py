@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fenceline.cluster.health import problems_of
+from fenceline.cluster.health import health_problems
 from fenceline.cluster.waits import Waits
 from fenceline.core.errors import ClusterError
 from fenceline.faults import make_fault
@@ -27,33 +27,33 @@ def resource(**changes):
 
 
 def test_nothing_is_wrong(cluster):
-    assert problems_of(cluster) == []
+    assert health_problems(cluster) == []
 
 
 @pytest.mark.parametrize(("power", "said"), [(Power.OFF, "off"), (Power.PAUSED, "paused")])
 @pytest.mark.parametrize("node", ["rs-02", "san-01"])
 def test_a_machine_that_does_not_run(cluster, node, power, said):
     cluster.machines[node].state = power
-    assert problems_of(cluster) == [f"{node} is {said}"]
+    assert health_problems(cluster) == [f"{node} is {said}"]
 
 
 def test_a_fault_in_force(cluster):
     cluster.faults.inject(make_fault("standby", node="rs-02"))
-    assert problems_of(cluster) == ["the fault standby is still in force"]
+    assert health_problems(cluster) == ["the fault standby is still in force"]
 
 
 @pytest.mark.parametrize(("name", "parameters"), [
     ("move", {"service": "web", "node": "rs-02"}), ("config-change", {"key": "batch-limit", "value": "9"})])
 def test_a_fault_in_force_that_takes_nothing_away(cluster, name, parameters):
     cluster.faults.inject(make_fault(name, **parameters))
-    assert problems_of(cluster) == []
+    assert health_problems(cluster) == []
 
 
 def test_a_machine_that_its_fencing_has_switched_on_again(cluster):
     cluster.faults.inject(make_fault("power-off", node="rs-02"))
-    assert problems_of(cluster) == ["rs-02 is off", "the fault power-off is still in force"]
+    assert health_problems(cluster) == ["rs-02 is off", "the fault power-off is still in force"]
     cluster.machines["rs-02"].start()
-    assert problems_of(cluster) == []
+    assert health_problems(cluster) == []
 
 
 @pytest.mark.parametrize("quorum", [
@@ -61,26 +61,26 @@ def test_a_machine_that_its_fencing_has_switched_on_again(cluster):
     {"quorate": True, "members": []}, {"quorate": True, "members": ["rs-01", "rs-02", "rs-03"]}])
 def test_a_node_that_has_not_joined(cluster, quorum):
     cluster.quorum["rs-02"] = quorum
-    assert problems_of(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
+    assert health_problems(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
 
 
 def test_the_cause_comes_without_its_effects(cluster):
     cluster.machines["rs-01"].state = Power.OFF
     cluster.quorum["rs-02"] = None
     cluster.answering["web"] = False
-    assert problems_of(cluster) == ["rs-01 is off"]
+    assert health_problems(cluster) == ["rs-01 is off"]
     cluster.machines["rs-01"].state = Power.ON
-    assert problems_of(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
+    assert health_problems(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
 
 
 def test_a_cluster_that_does_not_tell_its_state(cluster):
     cluster.stack.broken = ClusterError("no member tells the cluster's state")
-    assert problems_of(cluster) == ["no member tells the cluster's state"]
+    assert health_problems(cluster) == ["no member tells the cluster's state"]
 
 
 def test_a_service_that_does_not_answer(cluster):
     cluster.answering["web"] = False
-    assert problems_of(cluster) == ["web does not answer on its VIP"]
+    assert health_problems(cluster) == ["web does not answer on its VIP"]
 
 
 @pytest.mark.parametrize(("changes", "wanted"), [
@@ -102,7 +102,7 @@ def test_a_service_that_does_not_answer(cluster):
 ])
 def test_what_the_cluster_itself_says(cluster, changes, wanted):
     cluster.stack.changes = changes
-    assert problems_of(cluster) == wanted
+    assert health_problems(cluster) == wanted
 
 
 def test_who_wanted_to_fence_is_asked_too(cluster, monkeypatch):
@@ -110,28 +110,28 @@ def test_who_wanted_to_fence_is_asked_too(cluster, monkeypatch):
     well = cluster.stack.state()
     other = replace(well, seen_by="rs-02", members=(member(unclean=True), member(name="rs-02")))
     monkeypatch.setattr(cluster.stack, "state", lambda node=None: other if node == "rs-02" else well)
-    assert problems_of(cluster) == []
+    assert health_problems(cluster) == []
     cluster.log.record("guest", "rs-02", "unclean", {"target": "rs-01", "why": "peer is no longer part of the cluster"})
-    assert problems_of(cluster) == ["rs-01 is unclean"]
+    assert health_problems(cluster) == ["rs-01 is unclean"]
 
 
 def test_what_a_configuration_of_its_own_leaves_alone_is_not_waited_for(cluster, monkeypatch):
     """An adopted cluster whose mistake is a maintenance mode that somebody left on is to come up with it."""
     cluster.stack.changes = {"maintenance": True, "resources": (resource(managed=False),)}
     monkeypatch.setattr(type(cluster.topology.stack), "runs_own_configuration", True)
-    assert problems_of(cluster) == []
+    assert health_problems(cluster) == []
 
 
 def test_a_service_outside_of_its_domain(cluster):
     online = tuple(MemberState(node, True) for node in ("rs-01", "rs-02", "san-01"))
     cluster.stack.changes = {"resources": (resource(nodes=("san-01",)),), "members": online}
-    assert problems_of(cluster) == ["web runs on san-01, outside of its failover domain"]
+    assert health_problems(cluster) == ["web runs on san-01, outside of its failover domain"]
 
 
 def test_all_that_is_wrong_is_said(cluster):
     cluster.stack.changes = {"quorate": False, "failures": ("x",), "resources": (resource(failed=True),)}
     cluster.answering["web"] = False
-    assert problems_of(cluster) == ["the partition of the DC has no quorum", "web-vip is Started (failed)",
+    assert health_problems(cluster) == ["the partition of the DC has no quorum", "web-vip is Started (failed)",
                                     "failed action: x", "web does not answer on its VIP"]
 
 
@@ -150,21 +150,21 @@ def forgets(cluster, monkeypatch, *more: str) -> list[str]:
 def test_what_failed_while_the_machines_booted_is_cleaned_up_once(cluster, monkeypatch):
     """Seen on emulated machines: the first monitor was slower than its timeout, and nothing would have ended that."""
     cleaned = forgets(cluster, monkeypatch)
-    Waits(cluster).whole(5, cleans=True)
+    Waits(cluster).healthy(5, may_clean_up=True)
     assert cleaned == ["all"]
 
 
 def test_a_cluster_that_stands_is_not_cleaned_up_behind_its_back(cluster, monkeypatch):
     cleaned = forgets(cluster, monkeypatch)
     with pytest.raises(ClusterError, match="did not complete within 20s"):
-        Waits(cluster).whole(0.3)
+        Waits(cluster).healthy(0.3)
     assert cleaned == []
 
 
 def test_where_more_is_wrong_nothing_is_cleaned_up(cluster, monkeypatch):
     cleaned = forgets(cluster, monkeypatch, "rs-02 is not online")
     with pytest.raises(ClusterError, match="rs-02 is not online"):
-        Waits(cluster).whole(0.3, cleans=True)
+        Waits(cluster).healthy(0.3, may_clean_up=True)
     assert cleaned == []
 
 
@@ -176,5 +176,5 @@ def test_a_host_that_has_too_much_to_do_is_named(cluster, monkeypatch, waited, t
         return ["web-vip is Started (failed)"]
     monkeypatch.setattr(cluster, "problems", problems, raising=False)
     with pytest.raises(ClusterError, match="web-vip is Started") as caught:
-        Waits(cluster).whole(0.5)
+        Waits(cluster).healthy(0.5)
     assert ("this host has too much else to do" in caught.value.message) is told

@@ -17,6 +17,6 @@ def test_every_service_is_asked_in_a_log_before_anything_else_happens():
     cluster = SimpleNamespace(log=log, client=SimpleNamespace(services=["web", "db"]))
     log.record("client", None, "reply", {"service": "web", "ok": True})
     with pytest.raises(Timeout, match="a client to ask db"):
-        Waits(cluster).asked(0.01)
+        Waits(cluster).first_probes(0.01)
     log.record("client", None, "reply", {"service": "db", "ok": False})
-    Waits(cluster).asked(0.01)
+    Waits(cluster).first_probes(0.01)

@@ -169,7 +169,7 @@ class Log:
                         status=200 if ok else None, error=None if ok else "no connection within 1 s",
                         **{"from": node})
 
-    def routed(self, begin: float, end: float, node: str | None, took: float | None = None) -> Log:
+    def routed_replies(self, begin: float, end: float, node: str | None, took: float | None = None) -> Log:
         """What the client behind a router asks from ``begin`` until before ``end``, four times a second; ``node``
         answers, or nobody does."""
         took = took or (0.01 if node else 1.0)

@@ -22,7 +22,7 @@ ELSEWHERE = {"second primary", "replicas of two histories", "services on the wro
 
 def failover() -> Log:
     """A heartbeat cut, with everything that is watched."""
-    log = green().agent_settings(0.05).sent(9.52, B).routed(0.1, 7, A).routed(10.3, 24.9, B)
+    log = green().agent_settings(0.05).sent(9.52, B).routed_replies(0.1, 7, A).routed_replies(10.3, 24.9, B)
     for step in range(120):
         sent = 0.2 + step / 5
         if not 6.9 < sent < 10.2:
@@ -46,14 +46,14 @@ def both() -> Log:
 
 def hung() -> Log:
     """A node hangs and is fenced; later an administrator sends the service back."""
-    log = Log().baseline().agent_settings(0.05).ready(2).good(0.1, 5, A).routed(0.1, 4.9, A).ticks(0.1, 5, A)
+    log = Log().baseline().agent_settings(0.05).ready(2).good(0.1, 5, A).routed_replies(0.1, 4.9, A).ticks(0.1, 5, A)
     log.fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]}).power(5, A, "paused")
     log.quorum(6.2, B, True, B).bmc(7, A, "off").off(7.1, A).mount(7.5, B).vip(7.7, B).arp(7.72, B, "gratuitous")
-    log.sent(7.72, B).listen(8, B).bad(5.02, 8, took=0.5, every=0.1).good(8.1, 20, B).routed(8.2, 20, B)
+    log.sent(7.72, B).listen(8, B).bad(5.02, 8, took=0.5, every=0.1).good(8.1, 20, B).routed_replies(8.2, 20, B)
     log.power(10, A, "on").agent(12, A).quorum(12.5, A, True, A, B).quorum(12.5, B, True, A, B).ticks(12, 30, A)
     log.fault(20, "move", B, id=2, healed=25, cost=Impact(disturbed=frozenset({"web"})))
     log.listen(20.2, B, False).vip(20.3, B, False).mount(20.5, B, False).mount(20.8, A).vip(21, A).listen(21.3, A)
-    log.arp(21.02, A, "gratuitous").sent(21.02, A).ticks(0.1, 30, B).good(21.4, 30, A).routed(21.5, 30, A)
+    log.arp(21.02, A, "gratuitous").sent(21.02, A).ticks(0.1, 30, B).good(21.4, 30, A).routed_replies(21.5, 30, A)
     log.add(26, "scenario", None, "healing", faults=[]).write(4, A).write(4.9, A).write(10, B)
     return log.add(29, "scenario", None, "whole", seconds=1.0, within=240.0, problems=[]).end(30)
 

@@ -18,17 +18,17 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 def moved(budget: float = 10.0) -> Log:
     """rs-01 loses its power at 10 s, rs-02 answers from 14 s on; the first client's outage is 4 s."""
     log = Log(topology(budget=budget)).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off")
-    return log.good(0.1, 10, A).bad(10, 14).good(14, 60, B).routed(0.1, 10, A)
+    return log.good(0.1, 10, A).bad(10, 14).good(14, 60, B).routed_replies(0.1, 10, A)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("served again with the others", lambda log: log.routed(10, 14, None).routed(14.2, 60, B), PASS),
-    ("a second later", lambda log: log.routed(10, 15, None).routed(15.2, 60, B), PASS),
-    ("within the budget", lambda log: log.routed(10, 19, None).routed(19.2, 60, B), PASS),
-    ("minutes later", lambda log: log.routed(10, 59, None), FAIL),
-    ("after its time", lambda log: log.routed(10, 22, None).routed(22, 60, B), FAIL),
-    ("so that the error decides", lambda log: log.routed(10, 20, None).routed(20.01, 60, B), UNKNOWN),
-    ("never away", lambda log: log.routed(10, 60, A), PASS),
+    ("served again with the others", lambda log: log.routed_replies(10, 14, None).routed_replies(14.2, 60, B), PASS),
+    ("a second later", lambda log: log.routed_replies(10, 15, None).routed_replies(15.2, 60, B), PASS),
+    ("within the budget", lambda log: log.routed_replies(10, 19, None).routed_replies(19.2, 60, B), PASS),
+    ("minutes later", lambda log: log.routed_replies(10, 59, None), FAIL),
+    ("after its time", lambda log: log.routed_replies(10, 22, None).routed_replies(22, 60, B), FAIL),
+    ("so that the error decides", lambda log: log.routed_replies(10, 20, None).routed_replies(20.01, 60, B), UNKNOWN),
+    ("never away", lambda log: log.routed_replies(10, 60, A), PASS),
     ("nobody asked", lambda log: log, FAIL),
 ])
 def test_after_a_takeover(what, build, verdict):
@@ -48,38 +48,38 @@ def test_a_log_of_before_there_was_such_a_client_is_not_judged():
 def test_where_the_others_were_away_for_longer_it_has_a_moment_more_and_no_longer():
     def log():
         return (Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
-                .good(40, 60, B).routed(0.1, 10, A))
-    assert log().routed(10, 40.5, None).routed(41, 60, B).end(60).finding(CHECK).verdict is PASS
-    assert log().routed(10, 46, None).routed(46, 60, B).end(60).finding(CHECK).verdict is FAIL
+                .good(40, 60, B).routed_replies(0.1, 10, A))
+    assert log().routed_replies(10, 40.5, None).routed_replies(41, 60, B).end(60).finding(CHECK).verdict is PASS
+    assert log().routed_replies(10, 46, None).routed_replies(46, 60, B).end(60).finding(CHECK).verdict is FAIL
 
 
 def test_where_nobody_is_served_the_others_outage_decides():
-    log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed(0.1, 10, A)
-    finding = log.routed(10, 60, None).end(60).finding(CHECK)
+    log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
+    finding = log.routed_replies(10, 60, None).end(60).finding(CHECK)
     assert finding.verdict is PASS
     assert finding.reason == "web was away to the end, and not for them alone"  # "was back within 60.5 s", it said
     assert log.finding("liveness at the end").verdict is FAIL
 
 
 def test_a_log_that_ends_before_the_budget_leaves_it_open():
-    log = Log(topology(budget=30)).agent_settings(0.05).baseline().ready(2).good(0.1, 60, A).routed(0.1, 50, A)
-    finding = log.routed(50, 59, None).end(60).finding(CHECK)
+    log = Log(topology(budget=30)).agent_settings(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
+    finding = log.routed_replies(50, 59, None).end(60).finding(CHECK)
     assert finding.verdict is UNKNOWN, finding.reason
 
 
 def test_an_outage_that_is_expected_is_no_finding():
-    log = moved().routed(10, 59, None)
+    log = moved().routed_replies(10, 59, None)
     log.add(0.3, "scenario", None, "expect", outage="web", why="so be it")
     assert log.end(60).finding(CHECK).verdict is PASS
 
 
 def test_dropped_announcements_excuse_nothing():
-    log = moved().fault(5, "garp-drop", service="web").routed(10, 59, None)
+    log = moved().fault(5, "garp-drop", service="web").routed_replies(10, 59, None)
     assert log.end(60).finding(CHECK).verdict is FAIL
 
 
 def test_its_figures_stand_beside_the_others_and_change_none_of_them():
-    without, with_it = moved().end(60), moved().routed(10, 15, None).routed(15.2, 60, B).end(60)
+    without, with_it = moved().end(60), moved().routed_replies(10, 15, None).routed_replies(15.2, 60, B).end(60)
     one, other = (judge(log.events, log.topology) for log in (without, with_it))
     assert one.outages == other.outages
     for name in ("requests", "requests_failed", "outages", "longest_outage_s"):
@@ -94,11 +94,11 @@ def test_its_figures_stand_beside_the_others_and_change_none_of_them():
 def test_what_the_host_took_leaves_it_open_and_excuses_no_more():
     def waited(log, seconds):
         return log.add(20, "host", None, "host.waited", over=9.0, seconds={B: seconds})
-    late = moved().routed(10, 25, None).routed(25, 60, B)
+    late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)
     assert waited(late, 8.0).end(60).finding(CHECK).verdict is UNKNOWN
-    late = moved().routed(10, 25, None).routed(25, 60, B)
+    late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)
     assert waited(late, 1.0).end(60).finding(CHECK).verdict is FAIL
-    assert waited(moved().routed(10, 59, None), 8.0).end(60).finding(CHECK).verdict is FAIL
+    assert waited(moved().routed_replies(10, 59, None), 8.0).end(60).finding(CHECK).verdict is FAIL
 
 
 def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
@@ -106,16 +106,16 @@ def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
         history = build_history(log.events, log.topology)
         return [(matter.what, round((matter.due_ns - history.start_ns) / 1e9))
                 for matter in open_matters(history, ns(now)) if "router" in matter.what]
-    assert waits(moved(30).routed(10, 30, None)) == [("web, which does not answer clients behind a router", 41)]
-    assert waits(moved(30).routed(10, 15, None).routed(15.2, 60, B)) == []
-    assert waits(moved(30).routed(10, 60, None), 42) == []
-    expected = moved(30).routed(10, 30, None).add(0.3, "scenario", None, "expect", outage="web", why="so be it")
+    assert waits(moved(30).routed_replies(10, 30, None)) == [("web, which does not answer clients behind a router", 41)]
+    assert waits(moved(30).routed_replies(10, 15, None).routed_replies(15.2, 60, B)) == []
+    assert waits(moved(30).routed_replies(10, 60, None), 42) == []
+    expected = moved(30).routed_replies(10, 30, None).add(0.3, "scenario", None, "expect", outage="web", why="so be it")
     assert waits(expected) == []
 
 
 def test_a_log_that_was_waited_for_until_an_outage_was_due_decides_it():
     """Seen: UNKNOWN, 30.2 s with an error of 0.25 s and a budget of 30 s."""
-    log = moved(30).routed(10, 60, None)
+    log = moved(30).routed_replies(10, 60, None)
     history = build_history(log.events, log.topology)
     due_s = [matter.due_ns - history.start_ns for matter in open_matters(history, ns(31))][0] / 1e9
-    assert moved(30).routed(10, due_s, None).end(due_s).finding(CHECK).verdict is FAIL
+    assert moved(30).routed_replies(10, due_s, None).end(due_s).finding(CHECK).verdict is FAIL

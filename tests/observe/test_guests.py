@@ -104,7 +104,7 @@ def test_what_a_target_tells_is_of_the_node_whose_key_it_is(log, stream, tmp_pat
         ("rs-02", False, False)]
     agents = Agents((), log, None)
     agents._observers["san-01"] = observer
-    assert agents.shut_out("san-01") == [("rs-02", "www")]
+    assert agents.locked_out_nodes("san-01") == [("rs-02", "www")]
 
 
 def test_a_restart_and_a_power_cut_void_what_was_known(log, stream):

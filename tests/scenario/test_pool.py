@@ -231,13 +231,13 @@ def test_a_moving_service_is_waited_for_by_its_client_and_the_cluster_is_asked_o
 
 
 def test_where_no_client_tells_who_answers_nothing_is_waited_for(cluster):
-    assert not cluster.services.await_answer_of("web", "rs-01")
+    assert not cluster.services.wait_for_reply_from("web", "rs-01")
 
 
 def test_an_answer_that_was_asked_before_is_no_arrival(cluster):
     cluster.client.services = ("web",)
     cluster.log.record("client", "rs-01", "reply", {"service": "web", "ok": True, "from": "rs-01", "sent_ns": 1})
-    assert not cluster.services.await_answer_of("web", "rs-01")
+    assert not cluster.services.wait_for_reply_from("web", "rs-01")
 
 
 def test_a_service_that_does_not_go_home(cluster):

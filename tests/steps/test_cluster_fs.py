@@ -29,7 +29,7 @@ def farm(tmp_path):
     with make_cluster(logs.farm(), tmp_path) as cluster:
         scene = make_scene(cluster, tmp_path, "web")
         scene.read = {A: BOTH, B: BOTH}
-        cluster.ledger = Client()
+        cluster.append_client = Client()
         for node in (A, B):
             said(scene, node, "quorum", 9, quorate=True, members=[A, B])
             said(scene, node, "mount", 9, source="/dev/sda", mountpoint=logs.MOUNT, fstype="gfs2", mounted=True)

@@ -44,8 +44,8 @@ def ledger(replicas):
             replicas.run.log.record("client", node, "append", {
                 "service": "ledger", "id": number, "ok": True, "sent_ns": replicas.clock.now_ns() - 1, "from": node,
                 "error": None})
-    replicas.cluster.ledger = Client()
-    return replicas.cluster.ledger
+    replicas.cluster.append_client = Client()
+    return replicas.cluster.append_client
 
 
 def test_both_replicas_are_the_same(replicas):

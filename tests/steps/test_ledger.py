@@ -19,13 +19,13 @@ def write(stage):
             stage.run.log.record("client", None, "ledger.read", {
                 "service": service, "sent_ns": stage.clock.now_ns(), "from": None, "records": list(self.records)})
 
-    stage.cluster.ledger = Client()
+    stage.cluster.append_client = Client()
 
     def go(number, ok=True):
         stage.run.log.record("client", "rs-01" if ok else None, "append", {
             "service": "web", "id": number, "ok": ok, "sent_ns": stage.clock.now_ns() - 1, "from": "rs-01",
             "error": None})
-        stage.cluster.ledger.records = [*stage.cluster.ledger.records, [number, "rs-01", number]]
+        stage.cluster.append_client.records = [*stage.cluster.append_client.records, [number, "rs-01", number]]
     return go
 
 
@@ -66,6 +66,6 @@ def test_nothing_and_something_lost(stage, write):
     write(2)
     green(ledger.nothing_lost, stage, "web")
     red(ledger.something_lost, stage, "web")
-    stage.cluster.ledger.records = [[1, "rs-01", 1]]
+    stage.cluster.append_client.records = [[1, "rs-01", 1]]
     red(ledger.nothing_lost, stage, "web", match="no lost acknowledgement: 1 acknowledged records of web are lost")
     green(ledger.something_lost, stage, "web")

@@ -25,7 +25,7 @@ from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check_schedule, dump_schedule, topology_of
 from fenceline.cli.commands.chaos import schedule_in
 from fenceline.cluster.access import write_access
-from fenceline.cluster.builder import Plan, Secrets
+from fenceline.cluster.builder import MachinePlan, Secrets
 from fenceline.core.errors import FencelineError
 from fenceline.daemons import tables
 from fenceline.machines.image import rootfs
@@ -218,7 +218,7 @@ def build(topology, output):
     driver = SimpleNamespace(boot_time=0.0, seed=lambda seed: None)
     images = dict.fromkeys(topology.nodes, SimpleNamespace(rootfs=output / "image", boots_itself=False))
     stack = make_stack(topology, {}, SECRETS.bmc_password, lambda node: True)
-    specs = list(Plan(topology, SECRETS, images, fabric, stack, driver, output, output / "consoles").specs())
+    specs = list(MachinePlan(topology, SECRETS, images, fabric, stack, driver, output, output / "consoles").specs())
     # the drivers make kernel command lines and libvirt XML of these, and the fabric its ip and nft scripts
     assert TOKEN not in repr(specs) + repr([*topology.networks, *topology.services, *topology.fencing.pdus])
     write_access(output, topology, SECRETS.host_key, [])

@@ -1,7 +1,7 @@
-"""How programs of this host get at a standing cluster: files in its folder that every tool can use.
+"""Files in a cluster's folder that give any host tool access to the running cluster.
 
-``enter`` runs a command inside the fabric; ``ssh_config`` is OpenSSH's, with the machines by their names; ``hosts``
-says what the names mean there; ``known_hosts`` knows the machines by name and by address.
+``enter`` runs a command inside the fabric. ``ssh_config`` lets OpenSSH reach the machines by name. ``hosts`` maps their
+names to addresses, and ``known_hosts`` has their host key under both.
 """
 
 from __future__ import annotations
@@ -16,9 +16,8 @@ from fenceline.model.addressing import management_address
 from fenceline.model.topology import Topology
 
 ENTER, SSH_CONFIG, HOSTS = "enter", "ssh_config", "hosts"
-_MASTERS = "ssh-*"
-#: Of what OpenSSH is told for every machine. A connection that is kept open is given up 4 s after its machine died, and
-#: 30 s after its last use.
+_CONTROL_SOCKETS = "ssh-*"
+#: OpenSSH options for every machine. A persistent connection closes 4 s after its machine dies, or 30 s after last use.
 _OPTIONS = {
     "User": "root",
     "IdentitiesOnly": "yes",
@@ -32,13 +31,15 @@ _OPTIONS = {
     "ControlMaster": "auto",
     "ControlPersist": "30",
 }
-# bash opens the connection: no host lacks it
-_THROUGH = "exec 3<>/dev/tcp/$0/$1; cat <&3 & cat >&3; kill $!"
+# bash makes the TCP connection, because every host has it
+_PROXY_SCRIPT = "exec 3<>/dev/tcp/$0/$1; cat <&3 & cat >&3; kill $!"
 
 
 def write_access(folder: Path, topology: Topology, host_key: KeyPair, enter: Sequence[str]) -> None:
-    """Puts the files into the cluster's ``folder``, which has the key; ``enter`` are the words before a command that is
-    to run inside the fabric."""
+    """Write the access files into the cluster's ``folder``, which already has the private key.
+
+    ``enter`` is the command prefix that runs a command inside the fabric.
+    """
     addresses = {node: str(management_address(topology, node)) for node in topology.nodes}
     (folder / "known_hosts").write_text("".join(
         f"{node},{address} {host_key.public}\n" for node, address in addresses.items()))
@@ -51,20 +52,20 @@ def write_access(folder: Path, topology: Topology, host_key: KeyPair, enter: Seq
 
 
 def ssh_config(folder: Path, addresses: dict[str, str]) -> str:
-    """What OpenSSH is told: the same inside the fabric and outside of it."""
+    """Return the text of an ssh_config that works both inside and outside the fabric."""
     options = _OPTIONS | {
         "IdentityFile": f"{folder}/id_ed25519",
         "UserKnownHostsFile": f"{folder}/known_hosts",
         "ControlPath": f"{folder}/ssh-%n",
-        "ProxyCommand": f"{folder}/{ENTER} bash -c '{_THROUGH}' %h %p",
+        "ProxyCommand": f"{folder}/{ENTER} bash -c '{_PROXY_SCRIPT}' %h %p",
     }
     text = "".join(f"Host {node}\n    HostName {address}\n    HostKeyAlias {node}\n\n"
                    for node, address in addresses.items())
     return text + f"Host {' '.join(addresses)}\n" + "".join(f"    {name} {value}\n" for name, value in options.items())
 
 
-def end_connections(folder: Path) -> None:
-    """Ends the connections that OpenSSH keeps open: their processes would outlive the cluster by a few seconds."""
-    for socket in folder.glob(_MASTERS):
+def close_ssh_connections(folder: Path) -> None:
+    """Close OpenSSH's persistent connections, whose processes would otherwise outlive the cluster."""
+    for socket in folder.glob(_CONTROL_SOCKETS):
         subprocess.run(["ssh", "-F", "none", "-O", "exit", "-o", f"ControlPath={socket}", "any"], capture_output=True,
                        timeout=10, check=False, stdin=subprocess.DEVNULL)

@@ -1,5 +1,4 @@
-"""What a cluster is made of before any machine runs: its secrets, its folder, the sessions and the machines' seeds and
-disks."""
+"""Preparations before a cluster's machines start: secrets, folder, sessions, and the machines' seeds and disks."""
 
 from __future__ import annotations
 
@@ -12,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from fenceline.cluster.access import end_connections
+from fenceline.cluster.access import close_ssh_connections
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import Clock
 from fenceline.core.paths import remove_folder
@@ -38,8 +37,7 @@ _FENCE_AGENT = Path(fence.__file__)
 
 @dataclass(frozen=True)
 class Secrets:
-    """What only one cluster knows: the key to its guests, theirs, and the passwords of its devices and disks; all of it
-    from ``secret``."""
+    """The SSH keys and the device and storage passwords of one cluster, all derived from ``secret``."""
 
     secret: bytes = field(repr=False)
     key: KeyPair = field(init=False)
@@ -56,8 +54,8 @@ class Secrets:
 
 
 def run_folder(identity: str, journal: Journal, undo: ExitStack) -> Path:
-    """The folder of the run ``identity``, for its files; ``undo`` removes it, and `fenceline reap` if nobody does."""
-    # short, for the sockets in it (108 bytes); on the disk of the system's temporary files
+    """Create the temporary folder of the run ``identity``. ``undo`` removes it, or `fenceline reap` after a crash."""
+    # the path is short because socket paths are limited to 108 bytes
     folder = Path(tempfile.gettempdir()) / f"fl-{identity}"
     entry = journal.begin("folder", path=str(folder))
     folder.mkdir(mode=0o700)
@@ -66,41 +64,42 @@ def run_folder(identity: str, journal: Journal, undo: ExitStack) -> Path:
     return folder
 
 
-def make_folder(topology: Topology, identity: str, journal: Journal, known: Secrets, undo: ExitStack) -> Path:
-    """The cluster's folder, with the key to its guests; ``undo`` removes it, and what OpenSSH keeps open by it."""
+def make_folder(topology: Topology, identity: str, journal: Journal, secrets: Secrets, undo: ExitStack) -> Path:
+    """Create the cluster's folder with its SSH key. ``undo`` closes the SSH connections and removes the folder."""
     folder = run_folder(identity, journal, undo)
-    undo.callback(end_connections, folder)
-    write_private_key(known.key, folder / "id_ed25519")
+    undo.callback(close_ssh_connections, folder)
+    write_private_key(secrets.key, folder / "id_ed25519")
     (folder / "topology.yaml").write_text(dump_topology(topology))
     return folder
 
 
 def open_journal(identity: str, undo: ExitStack) -> Journal:
-    """The journal of the cluster ``identity``. ``undo`` closes it, and removes it where nothing is left to undo."""
+    """Open the undo journal of the cluster ``identity``. ``undo`` closes it, and removes it if nothing is left to undo.
+    """
     journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
 
     def close() -> None:
-        # what could not be removed stays written down, for `fenceline reap`; faults went with their machines
-        left = [entry for entry in open_entries(journal.path)
+        # keep the journal for `fenceline reap` if anything could not be removed; faults ended with their machines
+        remaining = [entry for entry in open_entries(journal.path)
                 if entry.kind != "fault" and entry.id not in journal.undone]
-        journal.close(remove=not left)
+        journal.close(remove=not remaining)
     undo.callback(close)
     return journal
 
 
-def make_sessions(topology: Topology, driver: Driver, fabric: Networks, known: Secrets, clock: Clock,
+def make_sessions(topology: Topology, driver: Driver, fabric: Networks, secrets: Secrets, clock: Clock,
                   undo: ExitStack) -> dict[str, Session]:
-    """A session to each node, which connects when it is used; ``undo`` closes them."""
+    """Return a session for each node. Each connects on first use, and ``undo`` closes them."""
     sessions = {}
     for node in topology.nodes:
         sessions[node] = driver.session(node) or Session(
-            node, _ssh_connector(topology, fabric, node), known.key, known.host_key, clock)
+            node, _ssh_connector(topology, fabric, node), secrets.key, secrets.host_key, clock)
         undo.callback(sessions[node].close)
     return sessions
 
 
 def _ssh_connector(topology: Topology, fabric: Networks, node: str) -> Callable[[float], socket.socket]:
-    """How a connection to ``node``'s SSH server is made, within so many seconds."""
+    """Return a function that connects to the SSH server of ``node``, given a timeout in seconds."""
     address = (str(management_address(topology, node)), 22)
 
     def connect(timeout: float) -> socket.socket:
@@ -116,12 +115,14 @@ def _ssh_connector(topology: Topology, fabric: Networks, node: str) -> Callable[
 
 
 @dataclass(frozen=True)
-class Plan:
-    """How the machines of ``topology`` are made: disks and seeds in ``folder``, consoles in ``consoles``; ``images``
-    by node."""
+class MachinePlan:
+    """Builds the machine specifications of ``topology``.
+
+    Disks and seeds go into ``folder``, and console logs into ``consoles``. ``images`` has each node's guest image.
+    """
 
     topology: Topology
-    known: Secrets
+    secrets: Secrets
     images: Mapping[str, GuestImage]
     fabric: Networks
     stack: Any
@@ -130,13 +131,13 @@ class Plan:
     consoles: Path
 
     def specs(self) -> Iterator[MachineSpec]:
-        """Every machine, in the file's order.
+        """Create the disks and the seed of each machine, and yield its specification, in the order of the topology.
 
         Raises:
-            HostError: a disk can't be made.
+            HostError: If a disk cannot be created.
         """
         if tables.has_database(self.topology):
-            # older tables are what a newer database can read
+            # use the image from before any upgrade: a newer database can read older tables
             tables.extract(self.images[self.topology.cluster_nodes[0]].rootfs, self.folder)
         for node in self.topology.nodes:
             yield self._spec(node)
@@ -155,17 +156,17 @@ class Plan:
 
     def _seed(self, node: str) -> Seed:
         topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)
-        watched = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
-        seed = base_seed(topology, node, self.known.key, self.known.host_key, watched)
+        agent_settings = {name: value for kind in kinds for name, value in kind.agent_settings(topology, node).items()}
+        seed = base_seed(topology, node, self.secrets.key, self.secrets.host_key, agent_settings)
         for daemon in DAEMON_KINDS.values():
             daemon.seed_helper(topology, node, seed)
         for kind in kinds:
-            kind.seed(topology, node, seed, self.known.storage)
+            kind.seed(topology, node, seed, self.secrets.storage)
         if settings.role == "cluster":
             self.stack.seed_member(node, seed)
         else:
             self.stack.seed_helper(node, seed)
-        devices = bmcs(topology, self.known.bmc_password)
+        devices = bmcs(topology, self.secrets.bmc_password)
         if node in devices:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)
             seed.add("/etc/fenceline/bmcs.json", json.dumps(devices), 0o600)

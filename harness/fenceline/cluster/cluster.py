@@ -1,5 +1,4 @@
-"""One cluster, standing: fabric, machines, storage, stack, BMCs and observers, built from a topology and taken
-down again without a trace."""
+"""A running cluster: fabric, machines, storage, stack, BMCs and observers, built from a topology."""
 
 from __future__ import annotations
 
@@ -11,9 +10,9 @@ from pathlib import Path
 
 from fenceline.cluster.access import write_access
 from fenceline.cluster.agents import Agents
-from fenceline.cluster.builder import Plan, Secrets, make_folder, make_sessions, open_journal
-from fenceline.cluster.guests import Guests, changes
-from fenceline.cluster.health import problems_of
+from fenceline.cluster.builder import MachinePlan, Secrets, make_folder, make_sessions, open_journal
+from fenceline.cluster.guests import Guests, changed_versions
+from fenceline.cluster.health import health_problems
 from fenceline.cluster.logs import GuestLogs
 from fenceline.cluster.services import Services
 from fenceline.cluster.waits import Waits
@@ -47,8 +46,13 @@ from fenceline.stacks.state import ClusterState
 
 @dataclass(frozen=True)
 class ClusterOptions:
-    """How to stand a cluster up: the driver of its machines, that one's libvirt, and packages (files, or folders of
-    them) that are laid over every guest."""
+    """Options for building a cluster.
+
+    Attributes:
+        driver: The name of the machine driver.
+        uri: The libvirt URI, for the libvirt driver.
+        debs: Package files, or folders of them, to install in every guest.
+    """
 
     driver: str = "auto"
     uri: str | None = None
@@ -56,9 +60,9 @@ class ClusterOptions:
 
 
 class Cluster:
-    """The cluster of ``topology``. ``up`` builds it; ``down`` removes every trace of it, also of half of it.
+    """The cluster of ``topology``. ``up`` builds it, and ``down`` removes it completely, even if it is half built.
 
-    Observations go to ``log``; consoles to ``consoles``/NODE.log.
+    Observations go to ``log``, and console output to ``consoles``/NODE.log.
     """
 
     def __init__(self, topology: Topology, log: EventLog, consoles: Path, options: ClusterOptions | None = None,
@@ -78,15 +82,15 @@ class Cluster:
         self.services = Services(self)
         self.waits = Waits(self)
         self.guest_logs = GuestLogs(self)
-        self.faults: Faults | None = None  # who plays with it hands them in
+        self.faults: Faults | None = None  # set by the caller that injects faults
 
     # -- building ------------------------------------------------------------------------------------------
 
     def up(self) -> None:
-        """Builds the cluster and waits until it is formed, healthy and answering.
+        """Build the cluster and wait until it is formed, healthy and answering.
 
         Raises:
-            FencelineError: it can't; everything that was made has been removed again.
+            FencelineError: If that fails. Everything that was created has then been removed.
         """
         try:
             self._build()
@@ -94,10 +98,10 @@ class Cluster:
                 for session in self._sessions.values():
                     session.wait(self.boot_deadline)
                 return
-            self.waits.whole(self._stretched(self.topology.boot_deadline + self.topology.form_deadline), cleans=True)
+            self.waits.healthy(self._scaled(self.topology.boot_deadline + self.topology.form_deadline), may_clean_up=True)
         except FencelineError:
             if self._sessions:
-                self.progress("it did not come up: saving the guests' logs before taking it down")
+                self.progress("the cluster did not come up: saving the guests' logs before taking it down")
                 self.guest_logs.collect(self.consoles.parent / "logs")
             self.down()
             raise
@@ -114,7 +118,7 @@ class Cluster:
         self.guests.check(topology, self.options.driver)
         ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
-        image = next((one for one in (*images, *self.guests.all_images()) if not one.boots_itself), images[0])
+        image = next((candidate for candidate in (*images, *self.guests.all_images()) if not candidate.boots_itself), images[0])
         self.journal = open_journal(self.identity, self._undo)
         self.folder = make_folder(topology, self.identity, self.journal, self._secrets, self._undo)
         self.consoles.mkdir(parents=True, exist_ok=True)
@@ -149,17 +153,17 @@ class Cluster:
         writes = WriteObserver(self.fabric, topology, self.log, self.loop)
         self.capture = Capture(self.fabric, topology)
         self._undo.callback(self._stop_capture)
-        self.ledger = LedgerClient(self.fabric, topology, self.log, self.loop)
+        self.append_client = LedgerClient(self.fabric, topology, self.log, self.loop)
         host = HostObserver(lambda: {node: machine.processes() for node, machine in self.machines.items()}, self.log)
-        for observer in (self.client, self.routed_client, wire, writes, self.ledger, host):
+        for observer in (self.client, self.routed_client, wire, writes, self.append_client, host):
             observer.start()
             self._undo.callback(observer.stop)
-        # the storage host has the least to do and is waited for by all: first
+        # start the helper machines first: the cluster nodes wait for the storage host
         for node in sorted(topology.nodes, key=lambda name: topology.nodes[name].role == "cluster"):
             self.machines[node].start()
 
     def _make_machines(self) -> None:
-        plan = Plan(self.topology, self._secrets, self.guests.images, self.fabric, self.stack, self.driver, self.folder,
+        plan = MachinePlan(self.topology, self._secrets, self.guests.images, self.fabric, self.stack, self.driver, self.folder,
                     self.consoles)
         for spec in plan.specs():
             machine = self.machines[spec.name] = self.driver.create(spec)
@@ -169,8 +173,8 @@ class Cluster:
     # -- power ---------------------------------------------------------------------------------------------
 
     def _press_power(self, node: str) -> None:
-        """What a short press of the power button comes to: the node shuts itself down. No driver of ours has ACPI."""
-        with contextlib.suppress(MachineError):  # it may hang up on us before it has answered
+        """Emulate a short press of the power button, which shuts the node down. No driver has ACPI."""
+        with contextlib.suppress(MachineError):  # the connection may close before the command returns
             self._sessions[node].run("systemctl poweroff --no-block", within=10, check=False)
 
     def _on_power(self, node: str, kind: str, stamp: int, data: dict) -> None:
@@ -185,16 +189,19 @@ class Cluster:
             self._sessions[node].close()
 
     def is_running(self, node: str) -> bool:
-        """Whether ``node``'s CPUs execute."""
+        """Return whether ``node`` is powered on and not paused."""
         return self.machines[node].power() is Power.ON
 
     def power_on(self, node: str) -> None:
-        """Switches ``node`` on, unless somebody else (its BMC) does: a fencing that reboots first looks whether the
-        power is off, and waits for that in vain where a hand was quicker."""
-        with contextlib.suppress(ClusterError):  # a device that never comes to its end: by hand after all
+        """Power ``node`` on, unless its BMC does.
+
+        A fencing in progress is waited for first. A reboot by the fence agent waits to see the power off, and would
+        wait in vain if the node were powered on before that.
+        """
+        with contextlib.suppress(ClusterError):  # if the fence device never finishes, power the node on anyway
             self.poll(lambda: (self.is_running(node)
                                or not is_being_fenced(self.log.events(), node, self.clock.now_ns())),
-                      self.topology.fencing.timeout * self.driver.slowdown, f"the fencing of {node} to come to its end")
+                      self.topology.fencing.timeout * self.driver.slowdown, f"the fencing of {node} to finish")
         self.pdus.reset(node)
         try:
             self.machines[node].start()
@@ -205,84 +212,86 @@ class Cluster:
     # -- use -----------------------------------------------------------------------------------------------
 
     def machine(self, node: str) -> Machine:
-        """The machine ``node``.
+        """Return the machine ``node``.
 
         Raises:
-            ClusterError: there is none.
+            ClusterError: If there is no such node.
         """
         if node not in self.machines:
             raise ClusterError(f"no node {node!r} in {self.topology.name}; there are {', '.join(self.machines)}")
         return self.machines[node]
 
     def session(self, node: str) -> Session:
-        """The SSH session to ``node``."""
+        """Return the SSH session to ``node``."""
         self.machine(node)
         return self._sessions[node]
 
     @property
     def clock(self) -> Clock:
-        """The clock of all that happens in it."""
+        """The cluster's clock."""
         return self.log.clock
 
     @property
     def boot_deadline(self) -> float:
-        """By when a machine must have booted (s), stretched where it is emulated."""
-        return self.topology.boot_time + self._stretched(self.topology.boot_deadline)
+        """Seconds within which a machine must boot, scaled up under emulation."""
+        return self.topology.boot_time + self._scaled(self.topology.boot_deadline)
 
-    def _stretched(self, seconds: float) -> float:
+    def _scaled(self, seconds: float) -> float:
         return seconds * self.driver.slowdown
 
     def state(self, node: str | None = None) -> ClusterState:
-        """The cluster's own view, or ``node``'s; recorded in the log, and that there was none too.
+        """Return the state that the cluster reports, or that ``node`` reports. Record it, or the silence, in the log.
 
         Raises:
-            ClusterError: nobody could be asked.
-            ClusterSilent: nobody who was asked could tell.
+            ClusterError: If no node could be reached.
+            ClusterSilent: If no node that was reached reported a state.
         """
-        begun = self.clock.now_ns()
+        start_ns = self.clock.now_ns()
         try:
             state = self.stack.state(node)
         except ClusterSilent as silent:
             self.log.record("stack", node, "state.unknown", {
-                "asked_ns": begun, "nodes": silent.nodes, "unreachable": silent.unreachable, "error": str(silent)})
+                "asked_ns": start_ns, "nodes": silent.nodes, "unreachable": silent.unreachable, "error": str(silent)})
             raise
         self.log.record("stack", state.seen_by, "state", state.as_dict())
         return state
 
     def versions(self) -> dict[str, str]:
-        """What the cluster runs: the image and its kernel, and the packages that decide about a failover."""
+        """Return the versions of the image, the kernel and the packages that affect failover."""
         return self.guests.versions(self.driver.name)
 
     def upgrade(self, node: str) -> dict[str, str]:
-        """Replaces the system of ``node``, which is off, by the one that the topology upgrades it to; returns the
-        versions of what will be another one.
+        """Install the topology's upgrade on ``node``, which must be off. Return the new versions of what changed.
 
         Raises:
-            ClusterError: the topology names none, or ``node`` has it already.
-            MachineError: ``node`` runs.
+            ClusterError: If the topology has no upgrade, or ``node`` already has it.
+            MachineError: If ``node`` is running.
         """
-        newer = self.guests.newer(node)
+        newer = self.guests.upgrade_image(node)
         self.machine(node).reinstall(newer)
         older, self.guests.images[node] = self.guests.images[node], newer
-        return changes(older, newer, self.driver.name)
+        return changed_versions(older, newer, self.driver.name)
 
     def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[FencelineError] = ClusterError, rarer: float = 0.0, again: float = POLL_INTERVAL_S) -> float:
-        """Waits for a ``condition`` that no event announces; returns the seconds waited. ``rarer`` and ``again``: see
-        ``until``.
+             error: type[FencelineError] = ClusterError, backoff: float = 0.0, interval_s: float = POLL_INTERVAL_S) -> float:
+        """Wait for a ``condition`` that no event announces, and return the seconds waited.
+
+        See ``poll_until`` for ``backoff`` and ``interval_s``.
 
         Raises:
-            error: it was not so within ``within`` seconds.
+            error: If the condition is still false after ``within`` seconds.
         """
-        return poll_until(self.clock, condition, within, what, lambda text, waited: error(text), again, rarer)
+        return poll_until(self.clock, condition, within, what, lambda text, waited: error(text), interval_s, backoff)
 
     def problems(self) -> list[str]:
-        """What keeps the cluster from being whole: formed, healthy, answering; empty if nothing does."""
-        return problems_of(self)
+        """Return the cluster's health problems. Empty if it is formed, healthy and answering."""
+        return health_problems(self)
 
     def baseline(self) -> None:
-        """Writes what is the case into a log that has just begun: power, mounts, addresses, quorum. The router, which
-        may have missed a move between two scenarios, begins anew too."""
+        """Record the current power, mounts, addresses and quorum at the start of a new log.
+
+        Also clear the router's neighbour cache, because it may have missed a move between two scenarios.
+        """
         self.router.flush_neighbours()
         for node, machine in self.machines.items():
             if machine.power() is Power.OFF:
@@ -293,7 +302,7 @@ class Cluster:
                 self.log.record("machine", node, "power.paused", {"baseline": True})
             self.agents.baseline(node)
 
-    # -- the end -------------------------------------------------------------------------------------------
+    # -- teardown ------------------------------------------------------------------------------------------
 
     def _stop_capture(self) -> None:
         try:
@@ -303,7 +312,7 @@ class Cluster:
                 raise
 
     def down(self) -> None:
-        """Removes the cluster: machines, BMCs, observers, namespace, files, and at last the journal."""
+        """Remove the cluster: machines, BMCs, observers, namespace, files, and finally the journal."""
         with uninterrupted():
             if not self._is_down:
                 self._is_down = True

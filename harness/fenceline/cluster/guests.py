@@ -1,5 +1,4 @@
-"""What the guests of a cluster are made of: the image of each node, that of an upgraded one, and which versions those
-have."""
+"""The guest images of a cluster's nodes, before and after an upgrade, and the software versions in them."""
 
 from __future__ import annotations
 
@@ -14,83 +13,85 @@ from fenceline.machines.image.rootfs import deb_files
 from fenceline.model.guest import Guest
 from fenceline.model.topology import Topology
 
-#: The packages that decide about a failover, as one release or another calls them.
-TELLING_PACKAGES = ("pacemaker", "corosync", "resource-agents", "fence-agents", "fence-agents-common", "open-iscsi",
+#: The packages that affect failover, under their names in all supported releases.
+FAILOVER_PACKAGES = ("pacemaker", "corosync", "resource-agents", "fence-agents", "fence-agents-common", "open-iscsi",
                     "drbd-utils", "heartbeat", "keepalived", "nfs-kernel-server", "nginx-light", "mariadb-server")
 
 
 class Guests:
-    """The guests of ``topology``, with packages (``debs``: files, or folders of them) laid over each; ``ensure`` is who
-    has their images.
+    """The guest images of ``topology``, each with the package files or folders ``debs`` installed.
+
+    ``ensure`` finds or builds the image of a guest.
 
     Raises:
-        ImageError: an image is neither there nor to be built.
+        ImageError: If an image is missing and cannot be built.
     """
 
     def __init__(self, topology: Topology, debs: tuple[str, ...], progress: Progress,
                  ensure: Callable[[Progress, Guest], GuestImage] = ensure_image) -> None:
-        over = Guest(debs=debs)
-        made = {node: over.merged_over(topology.guest_of(node)) for node in topology.nodes}
-        #: By node: what it has now.
-        self.images = {node: ensure(progress, guest) for node, guest in made.items()}
-        self._first = dict(self.images)
-        # beforehand: a cluster in the middle of its upgrade can't wait for a build
-        self._newer = {node: ensure(progress, over.merged_over(topology.upgraded_guest_of(node)))
+        overrides = Guest(debs=debs)
+        guests = {node: overrides.merged_over(topology.guest_of(node)) for node in topology.nodes}
+        #: The current image of each node.
+        self.images = {node: ensure(progress, guest) for node, guest in guests.items()}
+        self._initial = dict(self.images)
+        # build these now: a cluster in the middle of an upgrade cannot wait for an image build
+        self._upgrades = {node: ensure(progress, overrides.merged_over(topology.upgraded_guest_of(node)))
                        for node in topology.nodes} if topology.upgrade else {}
-        self._laid_over = sorted({path.name.partition("_")[0] for guest in made.values() for path in deb_files(guest)})
+        self._deb_packages = sorted({path.name.partition("_")[0] for guest in guests.values() for path in deb_files(guest)})
 
     def check(self, topology: Topology, driver: str) -> None:
-        """Raises ClusterError if machines of ``driver`` can't be made of these."""
-        own = [node for node, image in self.images.items() if image.boots_itself]
-        if own and not isinstance(DRIVERS.find(driver), BootsDisks):
-            able = " or ".join(f"--driver={name}" for name in kinds_with(BootsDisks))
-            raise ClusterError(f"{own[0]} has a disk of its own (guest.image), which boots with {able} only")
-        if own and has_database(topology):
-            raise ClusterError(f"{own[0]} has a disk of its own (guest.image): a database's tables are made in our "
-                               "guest image only")
+        """Raise ClusterError if ``driver`` cannot boot these images, or the topology cannot use them."""
+        custom_nodes = [node for node, image in self.images.items() if image.boots_itself]
+        if custom_nodes and not isinstance(DRIVERS.find(driver), BootsDisks):
+            options = " or ".join(f"--driver={name}" for name in kinds_with(BootsDisks))
+            raise ClusterError(f"{custom_nodes[0]} uses your own disk image (guest.image), which boots only with {options}")
+        if custom_nodes and has_database(topology):
+            raise ClusterError(f"{custom_nodes[0]} uses your own disk image (guest.image), but a database's tables can only be created with Fenceline's guest image")
 
     def all_images(self) -> Iterator[GuestImage]:
-        """Each image that a node has or may get, once."""
-        yield from dict.fromkeys([*self.images.values(), *self._newer.values()])
+        """Yield each distinct image that a node has or may be upgraded to."""
+        yield from dict.fromkeys([*self.images.values(), *self._upgrades.values()])
 
     @property
     def are_as_built(self) -> bool:
-        """Whether each node has the guest that it began with."""
-        return self.images == self._first
+        """Whether no node has been upgraded."""
+        return self.images == self._initial
 
-    def newer(self, node: str) -> GuestImage:
-        """What ``node`` is upgraded to.
+    def upgrade_image(self, node: str) -> GuestImage:
+        """Return the image that ``node`` is upgraded to.
 
         Raises:
-            ClusterError: there is none to upgrade to, or it has that already.
+            ClusterError: If the topology has no upgrade, or the node already has it.
         """
-        if self._newer.get(node, self.images[node]) == self.images[node]:
-            raise ClusterError(f"{node} has been upgraded already" if self._newer else
+        if self._upgrades.get(node, self.images[node]) == self.images[node]:
+            raise ClusterError(f"{node} has been upgraded already" if self._upgrades else
                                "the topology does not say what its nodes are upgraded to: upgrade: {release: ...}")
-        return self._newer[node]
+        return self._upgrades[node]
 
     def versions(self, driver: str) -> dict[str, str]:
-        """What machines of ``driver`` run: image, kernel, and the packages that decide about a failover."""
-        wanted = tuple(dict.fromkeys((*TELLING_PACKAGES, *self._laid_over)))
-        told = [versions_in(image, driver, wanted) for image in dict.fromkeys(self.images.values())]
-        # where guests differ: each, in the order of the nodes
-        return {name: " and ".join(dict.fromkeys(one[name] for one in told if name in one))
-                for name in dict.fromkeys(name for one in told for name in one)}
+        """Return the versions that machines of ``driver`` run: image, kernel, and the packages that affect failover."""
+        wanted = tuple(dict.fromkeys((*FAILOVER_PACKAGES, *self._deb_packages)))
+        per_image = [versions_in(image, driver, wanted) for image in dict.fromkeys(self.images.values())]
+        # if guests differ, list each version in the order of the nodes
+        return {name: " and ".join(dict.fromkeys(versions[name] for versions in per_image if name in versions))
+                for name in dict.fromkeys(name for versions in per_image for name in versions)}
 
 
-def versions_in(image: GuestImage, driver: str, wanted: Sequence[str] = TELLING_PACKAGES) -> dict[str, str]:
-    """What a machine of ``driver`` runs with ``image``: that, its kernel, and those packages of ``wanted`` that it
-    has."""
+def versions_in(image: GuestImage, driver: str, wanted: Sequence[str] = FAILOVER_PACKAGES) -> dict[str, str]:
+    """Return the versions of ``image``, of the kernel that ``driver`` boots, and of the installed ``wanted`` packages.
+    """
     packages = image.versions()
     kind = DRIVERS.find(driver)
-    own = dict(kind.kernel_packages(image)) if isinstance(kind, BootsOwnKernel) else {}
+    kernel_packages = dict(kind.kernel_packages(image)) if isinstance(kind, BootsOwnKernel) else {}
     kernel = {"kernel": version} if (version := kind.kernel(image)) else {}
-    return {"image": image.key, **kernel, **own,
+    return {"image": image.key, **kernel, **kernel_packages,
             **{name: packages[name] for name in wanted if name in packages}}
 
 
-def changes(older: GuestImage, newer: GuestImage, driver: str) -> dict[str, str]:
-    """What a machine of ``driver`` runs in another version once ``older`` is replaced by ``newer``. Its kernel is not
-    always the image's."""
-    had = versions_in(older, driver)
-    return {name: version for name, version in versions_in(newer, driver).items() if had.get(name) != version}
+def changed_versions(older: GuestImage, newer: GuestImage, driver: str) -> dict[str, str]:
+    """Return the versions that change when a machine of ``driver`` goes from the image ``older`` to ``newer``.
+
+    Some drivers boot their own kernel instead of the image's.
+    """
+    old_versions = versions_in(older, driver)
+    return {name: version for name, version in versions_in(newer, driver).items() if old_versions.get(name) != version}

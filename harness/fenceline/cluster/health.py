@@ -1,4 +1,7 @@
-"""Whether a cluster is whole: formed, healthy, answering. The precondition of every scenario, and of reuse."""
+"""Health checks: whether a cluster is formed, healthy and answering.
+
+This is the precondition of every scenario, and of reusing a cluster.
+"""
 
 from __future__ import annotations
 
@@ -15,52 +18,52 @@ if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
 
 
-def problems_of(cluster: ClusterHandle) -> list[str]:
-    """What is wrong with ``cluster``, in words, the cause before its effects; empty if it is whole."""
-    found = [f"{node} is {machine.power()}" for node, machine in cluster.machines.items()
+def health_problems(cluster: ClusterHandle) -> list[str]:
+    """Return the health problems of ``cluster`` as messages, causes before their effects. Empty if it is healthy."""
+    problems = [f"{node} is {machine.power()}" for node, machine in cluster.machines.items()
              if machine.power() is not Power.ON]
-    found += [f"the fault {active.fault.name} is still in force" for active in (
+    problems += [f"the fault {active.fault.name} is still active" for active in (
         cluster.faults.blocking_recovery if cluster.faults else ())]
-    if found:
-        return found
-    found += [f"{node} has not joined: its agent reports no quorum" for node in cluster.topology.cluster_nodes
+    if problems:
+        return problems
+    problems += [f"{node} has not joined: its agent reports no quorum" for node in cluster.topology.cluster_nodes
               if not is_quorate_and_complete(cluster, node)]
-    if found:
-        return found
+    if problems:
+        return problems
     try:
         state = cluster.state()
-        found += state_problems(cluster, state)
-        # one that has just woken up knows nothing yet of the fencing that another one has ordered
-        for node in sorted(_who_wanted_to_fence(cluster) - {state.seen_by}):
-            found = found or state_problems(cluster, cluster.state(node))
+        problems += state_problems(cluster, state)
+        # a node that has just resumed does not know yet about the fencing that another node has requested
+        for node in sorted(_nodes_that_requested_fencing(cluster) - {state.seen_by}):
+            problems = problems or state_problems(cluster, cluster.state(node))
     except FencelineError as error:
         return [error.message]
-    found += [problem for kind in storage_kinds_in(cluster.topology) for problem in kind.health_problems(cluster)]
-    # one without an address, or with nothing behind it, is asked by nobody
-    found += [f"{name} does not answer on {'every node' if service.active == 'all' else 'its VIP'}"
+    problems += [problem for kind in storage_kinds_in(cluster.topology) for problem in kind.health_problems(cluster)]
+    # services without an address or an application are not probed
+    problems += [f"{name} does not answer on {'every node' if service.active == 'all' else 'its VIP'}"
               for name, service in cluster.topology.services.items()
               if serves_clients(service) and not cluster.services.is_answering(name)]
-    return found
+    return problems
 
 
-def _who_wanted_to_fence(cluster: ClusterHandle) -> set[str]:
+def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str]:
     return {event.node for event in cluster.log.events() if event.kind == "unclean"}
 
 
 def is_quorate_and_complete(cluster: ClusterHandle, node: str) -> bool:
-    """Whether ``node`` itself sees every member and quorum."""
+    """Return whether ``node`` reports quorum and sees every member."""
     quorum = cluster.agents.quorum_of(node)
     return quorum is not None and quorum["quorate"] and set(quorum["members"]) == cluster.stack.members_seen_by(node)
 
 
 def state_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:
-    """What the cluster's own view says is wrong."""
-    topology, found = cluster.topology, []
+    """Return the problems in the ``state`` that the cluster reports."""
+    topology, problems = cluster.topology, []
     for service in topology.services:
         owner = state.owner(service)
         if owner is not None and owner not in topology.preferred_nodes(service):
-            found.append(f"{service} runs on {owner}, outside of its failover domain")
-    told = state.as_dict()
-    # a configuration that somebody brought may have been left so: its mistake, and no reason to wait
-    return found + status_problems(topology, told) + (
-        [] if topology.stack.runs_own_configuration else unmanaged_problems(topology, told))
+            problems.append(f"{service} runs on {owner}, outside of its failover domain")
+    status = state.as_dict()
+    # the user's own configuration may leave resources unmanaged, which is no reason to wait
+    return problems + status_problems(topology, status) + (
+        [] if topology.stack.runs_own_configuration else unmanaged_problems(topology, status))

@@ -1,4 +1,4 @@
-"""What a run folder gets of a cluster's guests: their consoles, and the logs in them."""
+"""Put the guests' consoles and logs into a run folder."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class GuestLogs:
         self._cluster = cluster
 
     def link_consoles(self, folder: Path) -> None:
-        """Makes the consoles, one file for the cluster's life, seen in ``folder`` of a further scenario."""
+        """Link the console logs, which span the cluster's whole life, into the ``folder`` of a later scenario."""
         folder.mkdir(parents=True, exist_ok=True)
         for node in self._cluster.topology.nodes:
             link = folder / f"{node}.log"
@@ -24,7 +24,7 @@ class GuestLogs:
                 link.symlink_to(os.path.relpath(self._cluster.consoles / f"{node}.log", folder))
 
     def collect(self, folder: Path) -> None:
-        """Copies the guests' cluster logs into ``folder``/NODE/; what can't be had is said in a file there.
+        """Copy the guests' cluster logs into ``folder``/NODE/. If that fails for a node, missing.txt there says why.
 
         A folder that cannot be written is reported as progress: it must not cost the run its verdict.
         """
@@ -39,7 +39,7 @@ class GuestLogs:
             target = folder / node
             target.mkdir(parents=True, exist_ok=True)
             if node not in cluster.machines or not cluster.is_running(node):
-                (target / "missing.txt").write_text(f"{node} does not run\n")
+                (target / "missing.txt").write_text(f"{node} is not running\n")
                 continue
             session = cluster.session(node)
             try:

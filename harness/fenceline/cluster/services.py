@@ -1,4 +1,4 @@
-"""Who runs a service of a cluster, who serves it, and whether it answers."""
+"""Find the node that runs a service, and check whether the service answers."""
 
 from __future__ import annotations
 
@@ -9,83 +9,86 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, T
 from fenceline.core.wait import Deadline
 from fenceline.model.event import good_reply
 
-#: For so long (s; longer where machines are emulated) the cluster may take to say where a service runs.
-OWNER_WITHIN = 20.0
-#: For so long (s; likewise) a client's answer is waited for that says who serves.
-ANSWER_WITHIN = 2.0
-#: For so long (s; likewise) a service that moves is waited for where it goes before the cluster is asked.
-ARRIVES_WITHIN = 30.0
+#: Seconds that the cluster may take to report where a service runs. All three timeouts scale up under emulation.
+OWNER_TIMEOUT_S = 20.0
+#: Seconds to wait for a reply that shows which node serves.
+REPLY_TIMEOUT_S = 2.0
+#: Seconds to wait for a moving service to answer on its new node, before the cluster is queried.
+MOVE_TIMEOUT_S = 30.0
 
 
 class Services:
-    """The services of ``cluster``, as it and their clients see them now."""
+    """The services of ``cluster``, as the cluster and its clients currently see them."""
 
     def __init__(self, cluster: Any) -> None:
         self._cluster = cluster
 
     def owner(self, service: str) -> str:
-        """The node on which ``service`` runs, in the cluster's own view. That comes after the fact: a client has its
-        answer before Pacemaker has noted that the daemon was started. So it is waited for.
+        """Return the node that runs ``service``, according to the cluster.
+
+        This waits, because the cluster's view lags: a client gets a reply before Pacemaker has recorded the start.
 
         Raises:
-            ClusterError: it runs nowhere, or nobody could be asked, for ``OWNER_WITHIN`` seconds.
-            ClusterSilent: likewise nobody who was asked could tell.
+            ClusterError: If it runs nowhere, or no node is reachable, for ``OWNER_TIMEOUT_S``.
+            ClusterSilent: If no node reports a state for that long.
         """
         cluster = self._cluster
-        found: list[str] = []
-        last = ["nobody was asked"]
+        owners: list[str] = []
+        last_problem = ["no node was queried"]
         silent: list[ClusterSilent] = []
 
-        def is_told() -> bool:
+        def has_owner() -> bool:
             try:
                 owner = cluster.state().owner(service)
-            except FencelineError as error:  # in the middle of a failover who is asked may not answer
-                last[:] = [error.message]
+            except FencelineError as error:  # a node may not answer during a failover
+                last_problem[:] = [error.message]
                 silent[:] = [error] if isinstance(error, ClusterSilent) else []
                 return False
             silent.clear()
-            last[:] = [f"the service {service!r} runs on no node as a whole"]
-            found[:] = [owner] if owner is not None else []
-            return bool(found)
+            last_problem[:] = [f"the service {service!r} does not run completely on any node"]
+            owners[:] = [owner] if owner is not None else []
+            return bool(owners)
         try:
-            cluster.poll(is_told, OWNER_WITHIN * cluster.driver.slowdown, f"the cluster to say where {service} runs")
+            cluster.poll(has_owner, OWNER_TIMEOUT_S * cluster.driver.slowdown, f"the cluster to report where {service} runs")
         except ClusterError as error:
             if silent:
                 raise silent[0] from error
-            raise ClusterError(f"{last[0]} ({error.message})") from error
-        return found[0]
+            raise ClusterError(f"{last_problem[0]} ({error.message})") from error
+        return owners[0]
 
     def holder(self, remote: str) -> str:
-        """The member that holds the connection to the node ``remote``, in the cluster's own view. It is waited for: one
-        that is only being made is nobody's yet.
+        """Return the member that holds the connection to the node ``remote``, according to the cluster.
+
+        This waits while the connection is still being established.
 
         Raises:
-            ClusterError: ``remote`` is no remote node, or nobody holds the connection for ``OWNER_WITHIN`` seconds.
+            ClusterError: If ``remote`` is not a remote node, or no member holds the connection for ``OWNER_TIMEOUT_S``.
         """
         cluster = self._cluster
         if remote not in cluster.topology.nodes_with("remote"):
-            raise ClusterError(f"{remote} is no remote node")
-        found: list[str] = []
+            raise ClusterError(f"{remote} is not a remote node")
+        holders: list[str] = []
 
-        def is_told() -> bool:
-            with contextlib.suppress(FencelineError):  # in the middle of a failover who is asked may not answer
+        def has_holder() -> bool:
+            with contextlib.suppress(FencelineError):  # a node may not answer during a failover
                 holder = cluster.state().holder(remote)
-                found[:] = [holder] if holder is not None else []
-            return bool(found)
+                holders[:] = [holder] if holder is not None else []
+            return bool(holders)
         try:
-            cluster.poll(is_told, OWNER_WITHIN * cluster.driver.slowdown,
+            cluster.poll(has_holder, OWNER_TIMEOUT_S * cluster.driver.slowdown,
                          f"a member to hold the connection to {remote}")
         except ClusterError as error:
-            raise ClusterError(f"nobody holds the connection to {remote} ({error.message})") from error
-        return found[0]
+            raise ClusterError(f"no member holds the connection to {remote} ({error.message})") from error
+        return holders[0]
 
     def serving(self, service: str) -> str:
-        """The node that serves ``service`` now, as those outside see it: it answers what a client asks from now on; or
-        it has the address, where answers come from the real servers behind it. Where no client can tell, the one that
-        the cluster says.
+        """Return the node that serves ``service`` now, as seen from outside.
+
+        This is the node that answers the next probe, or the holder of the VIP if real servers answer. If the clients
+        cannot tell, the cluster's own view decides.
 
         Raises:
-            ClusterError: nobody serves, and the cluster says that it runs nowhere.
+            ClusterError: If no node serves, and the cluster reports that the service runs nowhere.
         """
         cluster = self._cluster
         settings = cluster.topology.services[service]
@@ -93,7 +96,7 @@ class Services:
             return self.owner(service)
         since = cluster.clock.now_ns()
         try:
-            event, _ = cluster.log.wait_for(good_reply(service, since), ANSWER_WITHIN * cluster.driver.slowdown,
+            event, _ = cluster.log.wait_for(good_reply(service, since), REPLY_TIMEOUT_S * cluster.driver.slowdown,
                                             f"{service} to answer", since)
         except Timeout:
             return self.owner(service)
@@ -107,8 +110,7 @@ class Services:
         return self.owner(service)
 
     def is_answering(self, service: str) -> bool:
-        """Whether a client of ``service`` gets an answer to what it asks now, within 1.5 s: from every node, if it is
-        active on all."""
+        """Return whether a new probe of ``service`` succeeds within 1.5 s, on every node if it is active on all."""
         client, deadline = self._cluster.client, Deadline(self._cluster.clock, 1.5)
         try:
             for target in client.targets_of(service):
@@ -117,12 +119,11 @@ class Services:
             return False
         return True
 
-    def await_answer_of(self, service: str, node: str) -> bool:
-        """Waits until a client of ``service`` is answered by ``node``, for at most ``ARRIVES_WITHIN`` s; whether it
-        was. Where no client can tell who answers, nothing is waited for.
+    def wait_for_reply_from(self, service: str, node: str) -> bool:
+        """Wait at most ``MOVE_TIMEOUT_S`` for a reply of ``service`` from ``node``, and return whether one came.
 
-        Guests that move a service are not asked how far they are: each question is one more process among those that
-        move it.
+        Return False at once if replies do not identify the node. The guests are not queried, because each query is one
+        more process that competes with the move.
         """
         cluster = self._cluster
         settings = cluster.topology.services[service]
@@ -130,7 +131,7 @@ class Services:
             return False
         since = cluster.clock.now_ns()
         try:
-            cluster.log.wait_for(good_reply(service, since, node), ARRIVES_WITHIN * cluster.driver.slowdown,
+            cluster.log.wait_for(good_reply(service, since, node), MOVE_TIMEOUT_S * cluster.driver.slowdown,
                                  f"{node} to answer for {service}", since)
         except Timeout:
             return False

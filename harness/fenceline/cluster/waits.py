@@ -1,4 +1,4 @@
-"""What a cluster that stands is waited for: its members, its clients, all of it."""
+"""Waits for a running cluster: for its membership, its clients and its health."""
 
 from __future__ import annotations
 
@@ -14,98 +14,99 @@ from fenceline.machines.protocol import Power
 
 
 class Waits:
-    """What ``cluster`` is waited for. The seconds of a wait count from when it begins."""
+    """The waits of ``cluster``. Each timeout counts from the start of the wait."""
 
     def __init__(self, cluster: Any) -> None:
         self._cluster = cluster
 
     def members(self, within: float) -> float:
-        """Waits until every node sees every other and quorum; returns the seconds it took.
+        """Wait until every node has quorum and sees all others. Return the seconds waited.
 
         Raises:
-            ClusterError: some node doesn't within ``within`` seconds.
+            ClusterError: If that takes longer than ``within`` seconds.
         """
         cluster = self._cluster
         return cluster.poll(lambda: all(is_quorate_and_complete(cluster, node) for node in
                                         cluster.topology.cluster_nodes),
                             within, "every node to see every other, with quorum")
 
-    def routed(self, within: float) -> None:
-        """Waits until the client behind a router is answered by every service that it asks.
+    def routed_replies(self, within: float) -> None:
+        """Wait until every service that the routed client probes has answered it.
 
         Raises:
-            Timeout: some service does not answer it within ``within`` seconds.
+            Timeout: If a service does not answer within ``within`` seconds.
         """
         client, since = self._cluster.routed_client, self._cluster.clock.now_ns()
         for service in client.services:
             client.wait_answering(service, within, since)
 
-    def asked(self, within: float) -> None:
-        """Waits until a client has asked every service that it asks at all, and was answered or not: a cluster that is
-        used again is ready the moment that a new log begins.
+    def first_probes(self, within: float) -> None:
+        """Wait until the log has a probe result, good or bad, for every probed service.
+
+        A reused cluster is ready as soon as the new log begins, which can be before the first probe.
 
         Raises:
-            Timeout: some service was not asked within ``within`` seconds.
+            Timeout: If a service is not probed within ``within`` seconds.
         """
         log = self._cluster.log
         for service in self._cluster.client.services:
             log.wait_for(lambda event, service=service: event.kind == "reply" and event.data["service"] == service,
-                         within, f"a client to ask {service}")
+                         within, f"a client to probe {service}")
 
     def cleaned_up(self) -> None:
-        """Waits until the cluster has forgotten its failed actions.
+        """Clean up the cluster's failed actions, and retry until that succeeds.
 
         Raises:
-            ClusterError: its coordinator changed again and again, for ``boot_deadline``.
+            ClusterError: If the DC keeps changing for ``boot_deadline`` seconds.
         """
         cluster = self._cluster
-        cluster.poll(lambda: forgets_failures(cluster), cluster.boot_deadline,
-                     "the cluster to forget its failed actions")
+        cluster.poll(lambda: try_cleanup(cluster), cluster.boot_deadline,
+                     "the cleanup of failed actions")
 
-    def whole(self, within: float, cleans: bool = False) -> float:
-        """Waits until nothing is wrong with the cluster any more; returns the seconds it took.
+    def healthy(self, within: float, may_clean_up: bool = False) -> float:
+        """Wait until the cluster is healthy, and return the seconds waited.
 
         Args:
-            within: the deadline, in s.
-            cleans: where failed actions are all that is wrong, they are cleaned up, once: for a cluster that comes up,
-                as machines that boot beside each other may be too slow for an agent's timeout.
+            within: The timeout in seconds.
+            may_clean_up: Clean up once if failed actions are the only problem. This is for the first start, when
+                machines that boot at the same time can be too slow for an agent's timeout.
 
         Raises:
-            ClusterError: something still is after ``within`` seconds: what, and the tail of the console.
+            ClusterError: If problems remain after ``within`` seconds. The error lists them, with the tail of a console.
         """
         cluster = self._cluster
         deadline = Deadline(cluster.clock, within)
-        said, may_clean = "", cleans
-        # the client sees the service first, without asking a busy guest for anything
+        reported, may_clean = "", may_clean_up
+        # wait for the client first, which puts no load on a busy guest
         for service in cluster.client.services:
             while not cluster.services.is_answering(service):
                 if deadline.has_passed or self._has_lost_a_machine():
                     break
             else:
-                where = ", ".join(target.address for target in cluster.client.targets_of(service))
-                cluster.progress(f"{service} answers on {where} after {deadline.elapsed_s:.1f} s")
+                addresses = ", ".join(target.address for target in cluster.client.targets_of(service))
+                cluster.progress(f"{service} answers on {addresses} after {deadline.elapsed_s:.1f} s")
         while True:
-            found = cluster.problems()
-            if not found:
+            problems = cluster.problems()
+            if not problems:
                 return deadline.elapsed_s
-            if found[0] != said:
-                said = found[0]
-                cluster.progress(f"waiting: {said}")
-            if may_clean and all(problem.startswith(FAILED_ACTION) for problem in found):
-                may_clean = not forgets_failures(cluster)
+            if problems[0] != reported:
+                reported = problems[0]
+                cluster.progress(f"waiting: {reported}")
+            if may_clean and all(problem.startswith(FAILED_ACTION) for problem in problems):
+                may_clean = not try_cleanup(cluster)
                 if not may_clean:
-                    cluster.progress("cleaned up what failed while the machines booted")
+                    cluster.progress("cleaned up actions that failed while the machines booted")
             if deadline.has_passed or self._has_lost_a_machine():
-                worst = next((node for node in cluster.topology.nodes if any(node in text for text in found)),
+                suspect = next((node for node in cluster.topology.nodes if any(node in text for text in problems)),
                              cluster.topology.cluster_nodes[0])
                 raise ClusterError(
-                    f"{cluster.topology.name} was not whole after {deadline.elapsed_s:.1f} s: {'; '.join(found)}"
-                    + self._too_busy(deadline),
-                    last_lines(cluster.consoles / f"{worst}.log", "console"))
+                    f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: {'; '.join(problems)}"
+                    + self._host_overload_hint(deadline),
+                    last_lines(cluster.consoles / f"{suspect}.log", "console"))
             cluster.clock.sleep(0.2)
 
     def _has_lost_a_machine(self) -> bool:
-        """Whether one is off and stays so: it comes back only if its BMC switches it on again, which is soon."""
+        """Return whether a machine is off and stays off. A BMC that reboots it would power it on within seconds."""
         cluster = self._cluster
         off = next((node for node, machine in cluster.machines.items() if machine.power() is Power.OFF), None)
         if off is None:
@@ -117,19 +118,17 @@ class Waits:
             return cluster.machines[off].power() is Power.OFF
         return False
 
-    def _too_busy(self, deadline: Deadline) -> str:
-        """What the host has to do with it, where it kept machines from running for half of the time or more; else
-        ""."""
-        took_s = host_delay_s(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
-        if took_s <= deadline.elapsed_s / 2:
+    def _host_overload_hint(self, deadline: Deadline) -> str:
+        """Return a hint about host overload if machines waited for a CPU for over half of the time, otherwise ""."""
+        cpu_wait_s = host_delay_s(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
+        if cpu_wait_s <= deadline.elapsed_s / 2:
             return ""
-        return (f"; for {took_s:.0f} s of that its machines had to wait for a CPU: this host has too much else to do; "
-                "try again when it has less")
+        return (f"; its machines waited for a CPU for {cpu_wait_s:.0f} s of that time: the host is overloaded, try again when it is less busy")
 
 
-def forgets_failures(cluster: Any) -> bool:
-    """Has the cluster forget its failed actions; False where the coordinator changed under it: then it is to be asked
-    again."""
+def try_cleanup(cluster: Any) -> bool:
+    """Clean up the cluster's failed actions. Return False if that failed, as after a change of DC, and needs a retry.
+    """
     try:
         cluster.stack.cleanup()
     except ClusterError:

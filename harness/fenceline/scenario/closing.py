@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from fenceline.cluster.waits import forgets_failures
+from fenceline.cluster.waits import try_cleanup
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.faults.software import configurations
@@ -197,7 +197,7 @@ def _first_member_comes(cluster: Any) -> bool:
         return False
     with contextlib.suppress(ClusterError):
         cluster.poll(is_one_online, cluster.topology.form_deadline * cluster.driver.slowdown, "a member to be online",
-                     rarer=_WHOLE_RARER)
+                     backoff=_WHOLE_RARER)
         return True
     return False
 
@@ -216,8 +216,8 @@ class _Ending:
     def wait(self, within: float) -> None:
         """Until nothing is missing any more, ``within`` s at most."""
         with contextlib.suppress(ClusterError):  # what is missing is told
-            self.cluster.poll(self.is_whole, within, "the cluster to be whole again", rarer=_WHOLE_RARER,
-                              again=_WHOLE_AGAIN_S)
+            self.cluster.poll(self.is_whole, within, "the cluster to be whole again", backoff=_WHOLE_RARER,
+                              interval_s=_WHOLE_AGAIN_S)
 
     def is_whole(self) -> bool:
         """Looks, and does what is to be done; whether nothing is missing any more."""
@@ -241,7 +241,7 @@ class _Ending:
             service.recovery in ("disable", "restart-disable") for service in topology.services.values())
 
     def _clean_up(self, failures: list[str]) -> None:
-        if forgets_failures(self.cluster):
+        if try_cleanup(self.cluster):
             self.cleaned = [failure.removeprefix(FAILED_ACTION) for failure in failures]
 
     def _switch_on(self) -> None:

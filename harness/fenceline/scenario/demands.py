@@ -96,7 +96,7 @@ class Demands:
         what = f"the promise {promise!r} to break"
         try:
             # each look judges the whole log: ten a second of a long wait took more of the host than the cluster did
-            self._cluster.poll(is_broken, max(0.0, within - self._gone()), what, NotInTime, rarer=0.2)
+            self._cluster.poll(is_broken, max(0.0, within - self._gone()), what, NotInTime, backoff=0.2)
         except NotInTime as error:
             if found[0].verdict is Verdict.UNKNOWN:
                 raise Undecided(f"{error}; what the judge found is left open: {found[0].reason}") from None
@@ -134,7 +134,7 @@ class Demands:
         """
         begun = self._gone()
         try:
-            self._cluster.waits.whole(max(0.0, within - begun))
+            self._cluster.waits.healthy(max(0.0, within - begun))
         except ClusterError as error:
             raise self._late(error.message, within, self._becomes(
                 lambda: not self._cluster.problems(), "the cluster whole")) from error

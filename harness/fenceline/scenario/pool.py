@@ -125,18 +125,18 @@ def prepare(cluster: Cluster) -> None:
     Raises:
         FencelineError: the cluster isn't whole within its boot deadline.
     """
-    cluster.waits.whole(cluster.boot_deadline)
+    cluster.waits.healthy(cluster.boot_deadline)
     for service, settings in cluster.topology.services.items():
         home = cluster.topology.preferred_nodes(service)[0]
         # a client tells it at once; the cluster's own view costs a guest a second, or more while it is busy
         if has_home(settings) and cluster.services.serving(service) != home:
             with cluster.progress.step(f"{service} goes home to {home}"):
                 cluster.stack.move(service, home)
-                cluster.services.await_answer_of(service, home)
+                cluster.services.wait_for_reply_from(service, home)
                 cluster.poll(lambda service=service, home=home: cluster.state().owner(service) == home,
                              cluster.boot_deadline, f"{service} to move home to {home}")
                 cluster.stack.clear_moves(service)
-            cluster.waits.whole(cluster.boot_deadline)
+            cluster.waits.healthy(cluster.boot_deadline)
 
 
 def has_home(service: Service) -> bool:

@@ -120,8 +120,8 @@ class Run:
 
     def read_back(self, cluster: Any) -> None:
         """Reads back what clients were promised."""
-        for service in cluster.ledger.services:
-            cluster.ledger.read_back(service)
+        for service in cluster.append_client.services:
+            cluster.append_client.read_back(service)
 
     def broken(self, error: BaseException) -> None:
         """The harness or its host failed, or the cluster never came to be what was waited for (``awaited``)."""

@@ -77,8 +77,8 @@ class ScenarioContext:
         reused = self.pool.reused
         self._cluster = self.pool.acquire(topology, begin, self.run.folder / "consoles", self.run.info.seed)
         self.run.note(reused=self.pool.reused > reused, given={"topology": self.given[0], "changes": changes})
-        self._cluster.waits.asked(_CLIENTS_WITHIN * self._cluster.driver.slowdown)
-        self._cluster.waits.routed(_CLIENTS_WITHIN * self._cluster.driver.slowdown)
+        self._cluster.waits.first_probes(_CLIENTS_WITHIN * self._cluster.driver.slowdown)
+        self._cluster.waits.routed_replies(_CLIENTS_WITHIN * self._cluster.driver.slowdown)
         self.run.watch(self._cluster)
         self._assign(topology, service)
         self.run.log.record("scenario", None, "ready", {"service": service, "roles": self._roles,

@@ -118,7 +118,7 @@ class IscsiKind(StorageKind):
             return []
         host = self.host(cluster.topology)
         return [f"{node} may not write to the LUN {lun}: its key is not registered"
-                for node, lun in cluster.agents.shut_out(host)]
+                for node, lun in cluster.agents.locked_out_nodes(host)]
 
 
 STORAGE.register(IscsiKind.name, IscsiKind())
