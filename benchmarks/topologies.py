@@ -23,7 +23,7 @@ from pathlib import Path
 
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, load_topology
 from fenceline.model.topology import Topology
-from fenceline.stacks.offers import offers
+from fenceline.stacks.capabilities import capabilities_of
 
 BRING_UP = "bring-up"
 RELOCATES = '"{service}" relocates to the standby within 60 seconds'
@@ -108,12 +108,12 @@ def outcome(topology: Topology, fault: str) -> str:
         # until the node is fenced nothing may have been noticed yet
         return ("the second node is fenced within 60 seconds\n"
                 '    And "{service}" is written through the first node again within 60 seconds')
-    if fault == "service kill" and "restart" in offers(topology):
+    if fault == "service kill" and "restart" in capabilities_of(topology):
         return '"{service}" is restarted in place on the active node within 60 seconds'
     if fault == "service kill" and topology.stack.kind == "heartbeat":
         return '"{service}" does not answer for 5 seconds'
     service = next(iter(topology.services))
-    return RELOCATES if f"failover {service}" in offers(topology) else '"{service}" answers within 60 seconds'
+    return RELOCATES if f"failover {service}" in capabilities_of(topology) else '"{service}" answers within 60 seconds'
 
 
 def measure(topology: Topology, driver: str, figures: Figures) -> None:

@@ -107,7 +107,7 @@ def _for_each_network(cls: type, given: dict[str, Any]) -> Iterator[dict[str, An
 
 
 def needed(cls: type, says: StepText, texts: dict[str, str]) -> Iterator[str]:
-    """What the fault of a sentence needs of the topology (``fenceline.stacks.offers``), as far as its ``texts`` say it
+    """What the fault of a sentence needs of the topology (``fenceline.stacks.capabilities``), as far as its ``texts`` say it
     by name."""
     literal = {name: one.value(None, texts[name]) for name, one in _words(cls, says, texts).items() if one.said}
     for need in need_templates(cls):

@@ -90,7 +90,7 @@ from fenceline.faults.compatibility import misfit
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
 from fenceline.model.common_impacts import patience_s
 from fenceline.stacks.base import make_stack
-from fenceline.stacks.offers import offers
+from fenceline.stacks.capabilities import offers
 raw = yaml.safe_load(find_topology("web-iscsi").read_text()) | {"stack": {"kind": "coffee", "cup": "3s"}}
 topology = parse_topology(raw, "here")
 problem = ""
@@ -270,7 +270,7 @@ import json, yaml
 from fenceline.model import damage, packetdamage
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
 from fenceline.model.storage import kinds_in
-from fenceline.stacks.offers import offers
+from fenceline.stacks.capabilities import offers
 from fenceline.storage.mounting import mount_of
 from fenceline.guest.seed import Seed
 raw = yaml.safe_load(find_topology("web-iscsi").read_text())

@@ -25,7 +25,7 @@ from fenceline.faults.compatibility import misfit
 from fenceline.judge.registry import PROMISES
 from fenceline.model.declared_daemons import DAEMONS
 from fenceline.model.load import TopologyError, load_topology, parse_topology, topology_schema
-from fenceline.stacks.offers import offers
+from fenceline.stacks.capabilities import offers
 from pathlib import Path
 import yaml
 path = "topologies/pg-patroni.yaml"

@@ -12,9 +12,9 @@ from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.observe.targets import all_targets
-from fenceline.stacks.offers import offers
+from fenceline.stacks.capabilities import capabilities_of
 from fenceline.stacks.pacemaker.cib import cib_xml
-from fenceline.storage.disks import content
+from fenceline.storage.disks import initial_content
 
 TOPOLOGY = load_topology("ha-nfs")
 
@@ -53,8 +53,8 @@ def test_the_export_is_the_same_wherever_it_is(sync, word):
 
 
 def test_the_new_disk_has_the_folder_that_is_exported(tmp_path):
-    assert content(TOPOLOGY, "data", tmp_path)["export"] is None
-    assert "export" not in content(load_topology("web-iscsi"), "www", tmp_path)
+    assert initial_content(TOPOLOGY, "data", tmp_path)["export"] is None
+    assert "export" not in initial_content(load_topology("web-iscsi"), "www", tmp_path)
 
 
 def test_the_client_mounts_the_address_and_keeps_a_ledger_there():
@@ -75,7 +75,7 @@ def test_the_client_is_asked_and_not_the_address():
     assert [target.where for target in all_targets(TOPOLOGY)["nfs"]] == [("192.168.72.71", 80)]
     assert TOPOLOGY.services["nfs"].daemon.port == 2049
     assert [target.where for target in all_targets(load_topology("web-iscsi"))["web"]] == [("192.168.98.244", 80)]
-    assert "client" in offers(TOPOLOGY) and "client" not in offers(load_topology("web-iscsi"))
+    assert "client" in capabilities_of(TOPOLOGY) and "client" not in capabilities_of(load_topology("web-iscsi"))
 
 
 def test_without_its_client_nothing_can_be_told_of_it():

@@ -39,8 +39,8 @@ def rootfs(tmp_path):
 def test_only_a_database_s_disk_gets_it(mysql, web, tmp_path):
     assert tables.has_database(mysql) and tables.has_database(mysql, "data")
     assert not tables.has_database(mysql, "other") and not tables.has_database(web)
-    assert set(disks.content(mysql, "data", tmp_path)) == {"index.html", "mysql"}
-    assert set(disks.content(mysql, "other", tmp_path)) == {"index.html"}
+    assert set(disks.initial_content(mysql, "data", tmp_path)) == {"index.html", "mysql"}
+    assert set(disks.initial_content(mysql, "other", tmp_path)) == {"index.html"}
 
 
 def test_the_tables_travel_with_their_owner(mysql, rootfs, tmp_path):

@@ -26,9 +26,9 @@ from fenceline.model.load import (
     topology_schema,
 )
 from fenceline.model.topology import Topology
-from fenceline.stacks.heartbeat import rules as heartbeat_rules
-from fenceline.stacks.keepalived import rules as keepalived_rules
-from fenceline.stacks.pacemaker import rules as pacemaker_rules
+from fenceline.stacks.heartbeat import validation as heartbeat_rules
+from fenceline.stacks.keepalived import validation as keepalived_rules
+from fenceline.stacks.pacemaker import validation as pacemaker_rules
 from tests.model.sample import GONE, raw
 from tests.model.wrong_values import WRONG_VALUES
 

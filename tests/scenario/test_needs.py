@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError
 from fenceline.model.load import load_topology
 from fenceline.scenario.needs import _not_there, needed, needs
 from fenceline.scenario.reading import Reading
-from fenceline.stacks.offers import lacking, offers, packets
+from fenceline.stacks.capabilities import missing_capabilities_reason, capabilities_of, packet_kinds
 from fenceline.steps.words import _handed_the_scene, phrase, then
 
 FEATURE = '''Feature: f
@@ -150,9 +150,9 @@ def test_a_topology_that_is_none_is_said_too(problems):
 
 
 def test_packets_are_those_that_are_sent():
-    assert packets(load_topology("web-nfs-heartbeat")) == {"arp", "http", "heartbeat", "nfs"}
-    assert packets(load_topology("web-iscsi")) == {"arp", "http", "totem", "iscsi", "ipmi"}
-    assert packets(load_topology("lvs-keepalived")) == {"arp", "http", "vrrp"}
+    assert packet_kinds(load_topology("web-nfs-heartbeat")) == {"arp", "http", "heartbeat", "nfs"}
+    assert packet_kinds(load_topology("web-iscsi")) == {"arp", "http", "totem", "iscsi", "ipmi"}
+    assert packet_kinds(load_topology("lvs-keepalived")) == {"arp", "http", "vrrp"}
 
 
 FARM = """  Scenario Outline: s
@@ -185,19 +185,19 @@ def test_a_row_that_can_not_be_had_is_refused_and_not_skipped(tmp_path):
 
 
 def test_the_daemons_are_those_that_run():
-    assert "daemon haproxy" in offers(load_topology("haproxy-keepalived"))
-    assert "daemon haproxy" not in offers(load_topology("lvs-keepalived"))
+    assert "daemon haproxy" in capabilities_of(load_topology("haproxy-keepalived"))
+    assert "daemon haproxy" not in capabilities_of(load_topology("lvs-keepalived"))
     # mysqld_safe, which the init script starts, restarts the database
-    assert "restart" in offers(load_topology("mysql-drbd-heartbeat"))
-    assert "restart" not in offers(load_topology("web-nfs-heartbeat"))
-    assert lacking(load_topology("web-iscsi"), ["quorum", "move"]) is None
+    assert "restart" in capabilities_of(load_topology("mysql-drbd-heartbeat"))
+    assert "restart" not in capabilities_of(load_topology("web-nfs-heartbeat"))
+    assert missing_capabilities_reason(load_topology("web-iscsi"), ["quorum", "move"]) is None
 
 
 def test_drbd_is_offered_where_it_is():
     ledger = load_topology("ledger-drbd")
-    assert {"DRBD", "DRBD resource r0"} <= offers(ledger) and "DRBD fencing" not in offers(ledger)
-    assert "no DRBD resource r7" in lacking(ledger, ["DRBD resource r7"])
-    assert "no DRBD" in lacking(load_topology("web-iscsi"), ["DRBD"])
+    assert {"DRBD", "DRBD resource r0"} <= capabilities_of(ledger) and "DRBD fencing" not in capabilities_of(ledger)
+    assert "no DRBD resource r7" in missing_capabilities_reason(ledger, ["DRBD resource r7"])
+    assert "no DRBD" in missing_capabilities_reason(load_topology("web-iscsi"), ["DRBD"])
 
 
 @pytest.mark.parametrize("above", [True, False])

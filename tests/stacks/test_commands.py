@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import ClusterError
 from fenceline.guest.seed import Seed
 from fenceline.model.load import load_topology
-from fenceline.stacks.base import ABILITIES, SessionStack, able, make_stack
+from fenceline.stacks.base import ABILITIES, SessionStack, require_ability, make_stack
 from fenceline.stacks.state import ClusterState, MemberState
 from tests.fakes import FakeSession
 from tests.stacks.test_stack_states import HB_ACTIVE, HB_STOPPED, MASTER
@@ -30,7 +30,7 @@ def test_a_stack_can_what_its_topology_offers_and_nothing_else(topology, session
         ABILITIES.keys() & loaded.stack.abilities)
     for word in ABILITIES.keys() - loaded.stack.abilities:
         with pytest.raises(ClusterError, match=f"the {loaded.stack.kind} stack offers no {word}"):
-            able(stack, word)
+            require_ability(stack, word)
 
 
 class OnlineStack(SessionStack):

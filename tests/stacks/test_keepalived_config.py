@@ -217,4 +217,4 @@ def test_a_move_back_makes_the_first_one_a_candidate_again():
     for target in (other, one):
         stack.move("web", target)
         told = {node: session.commands[-1].split()[1] for node, session in sessions.items()}
-        assert told == {node: "0" if node == target else str(config.GIVE_AWAY) for node in sessions}
+        assert told == {node: "0" if node == target else str(config.FAULT_WEIGHT) for node in sessions}

@@ -7,7 +7,7 @@ from fenceline.guest.seed import Seed
 from fenceline.model.addressing import bmc_address, management_address
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.stacks.base import make_stack
-from fenceline.stacks.pacemaker import own
+from fenceline.stacks.pacemaker import custom_config
 from fenceline.stacks.state import ClusterState, ResourceState
 
 
@@ -53,9 +53,9 @@ def test_services_are_called_as_the_topology_calls_them(topology):
     def one(name, group):
         return ResourceState(name, "ocf:x", "Started", ("rs-01",), True, False, True, group)
     state = ClusterState("rs-01", True, "rs-01", (), (one("fs", "grp_web"), one("grp_web", None), one("fence", None)))
-    found = own.named(topology, state)
+    found = custom_config.with_service_names(topology, state)
     assert [(part.name, part.group) for part in found.resources] == [("fs", "web"), ("web", None), ("fence", None)]
-    assert own.resource_id(topology, "web") == "grp_web"
+    assert custom_config.resource_id(topology, "web") == "grp_web"
 
 
 def test_the_folder_is_said_from_where_the_file_is(tmp_path):

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.guest.seed import Seed
 from fenceline.model.load import load_with_overrides, load_topology, parse_topology
-from fenceline.stacks.offers import lacking, offers
+from fenceline.stacks.capabilities import missing_capabilities_reason, capabilities_of
 from fenceline.stacks.pacemaker import sbd
 from fenceline.stacks.pacemaker.stack import PacemakerStack
 from tests.checks import assert_shell
@@ -105,9 +105,9 @@ def test_the_scripts_are_shell(disk):
 
 
 def test_what_can_be_done_to_it(disk, web):
-    assert {"watchdog", "daemon sbd", "fencing"} <= offers(disk) and "BMC" not in offers(disk)
-    assert "BMC" in offers(web) and "no watchdog" in lacking(web, ["watchdog"])
-    assert "no BMC" in lacking(disk, ["BMC"])
+    assert {"watchdog", "daemon sbd", "fencing"} <= capabilities_of(disk) and "BMC" not in capabilities_of(disk)
+    assert "BMC" in capabilities_of(web) and "no watchdog" in missing_capabilities_reason(web, ["watchdog"])
+    assert "no BMC" in missing_capabilities_reason(disk, ["BMC"])
 
 
 @pytest.mark.parametrize(("msgwait", "wanted"), [(GONE, 10.0), ("15s", 15.0)])

@@ -12,7 +12,7 @@ from fenceline.model.addressing import service_subnet
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 from fenceline.model.stack import stacks_with
 from fenceline.model.topology import Service, Topology
-from fenceline.storage.disks import EXPORTED
+from fenceline.storage.disks import EXPORT_DIRECTORY
 
 CONF = "/etc/nfs.conf"
 AGENT = "ocf:heartbeat:exportfs"
@@ -111,7 +111,7 @@ def export_parameters(topology: Topology, service: Service) -> dict[str, str]:
 
 def exported(service: Service) -> str:
     """The folder that is exported, on the node that exports it."""
-    return f"{service.filesystem.mountpoint}/{EXPORTED}"
+    return f"{service.filesystem.mountpoint}/{EXPORT_DIRECTORY}"
 
 
 def seed_client(topology: Topology, node: str, seed: Seed) -> None:

@@ -14,7 +14,7 @@ from fenceline.faults.parameters import SERVICE, Node, Service, NameList, Text
 from fenceline.faults.step_text import StepText, StepContext
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
-from fenceline.stacks.base import MaintainsNodes, able
+from fenceline.stacks.base import MaintainsNodes, require_ability
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -88,7 +88,7 @@ class Ban(Move):
         return Impact(unfit_for=frozenset({(self.service, self.node)}))  # elsewhere it goes on
 
     def inject(self, cluster: ClusterHandle) -> None:
-        able(cluster.stack, "ban").ban(self.service, self.node)
+        require_ability(cluster.stack, "ban").ban(self.service, self.node)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence = super().confirm(cluster, since_ns)
@@ -119,7 +119,7 @@ class ConfigChange(OnCluster):
         return common_impacts.property_set(topology, self.key, self.value)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        able(cluster.stack, "configuration").set_property(self.key, self.value)
+        require_ability(cluster.stack, "configuration").set_property(self.key, self.value)
 
     def _on_members(self, cluster: ClusterHandle, wanted: str | None) -> dict[str, Any]:
         seen: dict[str, str | None] = {}
@@ -258,7 +258,7 @@ class NodeMaintenance(OnNode):
         return frozenset({Claim(f"the maintenance of {self.node}")})
 
     def inject(self, cluster: ClusterHandle) -> None:
-        stack = able(cluster.stack, "node maintenance")
+        stack = require_ability(cluster.stack, "node maintenance")
         unknown = sorted({*self.services} - {*cluster.topology.services, "*"})
         if unknown:
             raise FaultError(f"no service {', '.join(unknown)}; there are {', '.join(cluster.topology.services)}")

@@ -60,7 +60,7 @@ class ClusterHandle(Protocol):
     #: The active faults. Set by the code that runs scenarios on the cluster; otherwise None.
     faults: Faults | None
     bmc_password: str
-    #: The operations differ by stack; see ``fenceline.stacks.offers``.
+    #: The operations differ by stack; see ``fenceline.stacks.capabilities``.
     stack: Any
     driver: Any
     bmcs: Any

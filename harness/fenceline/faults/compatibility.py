@@ -2,7 +2,7 @@
 
 Every name in the fault's parameters must exist in the topology, and the topology must offer what the fault needs.
 
-A fault class lists its requirements in ``needs``. Each is a capability of ``fenceline.stacks.offers``, in which {name}
+A fault class lists its requirements in ``needs``. Each is a capability of ``fenceline.stacks.capabilities``, in which {name}
 stands for a parameter, or a requirement of ``fenceline.faults.requirements``. The class can make further checks in
 ``incompatibility(topology)``.
 """
@@ -16,7 +16,7 @@ from typing import Any
 
 from fenceline.faults.parameters import DAEMON, NETWORK, NODE, Entity, types_of
 from fenceline.model.topology import Topology
-from fenceline.stacks.offers import lacking, runs_on
+from fenceline.stacks.capabilities import missing_capabilities_reason, nodes_running
 
 #: Requirements on the host and the guests. All others are requirements on the topology.
 _ENVIRONMENT_NEED = re.compile(r"program .+|guest module .+|netem|panic|virtual time")
@@ -64,9 +64,9 @@ def incompatibility(fault: Any, topology: Topology) -> str | None:
             if network not in connected:
                 return f"{node} is not connected to {network!r}; its networks are {', '.join(connected)}"
         for daemon in named.get(DAEMON, ()):
-            if node not in runs_on(topology, daemon):
-                return f"{daemon} does not run on {node}; it runs on {', '.join(runs_on(topology, daemon))}"
-    reason = lacking(topology, topology_needs(fault)) or (fault.misfit(topology) if hasattr(fault, "misfit") else None)
+            if node not in nodes_running(topology, daemon):
+                return f"{daemon} does not run on {node}; it runs on {', '.join(nodes_running(topology, daemon))}"
+    reason = missing_capabilities_reason(topology, topology_needs(fault)) or (fault.misfit(topology) if hasattr(fault, "misfit") else None)
     return f"the fault {fault.name} can't be injected: {reason}" if reason else None
 
 

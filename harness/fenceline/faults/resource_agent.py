@@ -14,7 +14,7 @@ from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Seconds, Service
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
-from fenceline.stacks.offers import agent_file
+from fenceline.stacks.capabilities import agent_file
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

@@ -27,7 +27,7 @@ from fenceline.faults.parameters import (
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
-from fenceline.stacks.offers import lacking
+from fenceline.stacks.capabilities import missing_capabilities_reason
 
 _ORDINALS = ("active", "standby", "third", "fourth")
 
@@ -126,7 +126,7 @@ def _is_offered(role_map: RoleMap, need: str) -> bool:
         "three votes": members > 2 and quorum.without_quorum != "ignore",
         "ping": bool(getattr(topology.stack, "pinged", ())),
     }
-    return sample_conditions[need] if need in sample_conditions else lacking(topology, [need]) is None
+    return sample_conditions[need] if need in sample_conditions else missing_capabilities_reason(topology, [need]) is None
 
 
 def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:

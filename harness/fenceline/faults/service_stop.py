@@ -11,7 +11,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
 from fenceline.model.impact import Impact
-from fenceline.stacks.base import able
+from fenceline.stacks.base import require_ability
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -44,7 +44,7 @@ class ServiceStopped(OnCluster):
         return frozenset({Claim(f"the switch of {self.service}")})
 
     def inject(self, cluster: ClusterHandle) -> None:
-        able(cluster.stack, "service switch").switch_service(self.service, on=False)
+        require_ability(cluster.stack, "service switch").switch_service(self.service, on=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         def is_stopped() -> bool:

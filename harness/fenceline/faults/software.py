@@ -20,7 +20,7 @@ from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
-from fenceline.stacks.offers import components
+from fenceline.stacks.capabilities import components
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

@@ -17,7 +17,7 @@ from fenceline.machines.network.packets import Drop, Packets, Shaping
 from fenceline.model import packet_impacts
 from fenceline.model.addressing import address
 from fenceline.model.impact import Impact
-from fenceline.stacks.offers import lacking
+from fenceline.stacks.capabilities import missing_capabilities_reason
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -167,7 +167,7 @@ class PacketKindDrop(PacketDrop):
         return KINDS[self.kind]
 
     def inject(self, cluster: ClusterHandle) -> None:
-        why = lacking(cluster.topology, [f"packets {self.kind}"])
+        why = missing_capabilities_reason(cluster.topology, [f"packets {self.kind}"])
         if why:
             raise FaultError(why)
         super().inject(cluster)

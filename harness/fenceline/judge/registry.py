@@ -32,7 +32,7 @@ class Invariant:
         violated_when: A description of a violation, for the generated reference.
         safety: The log alone proves a violation, so the verdict is FAIL even if the harness or a fault failed too.
         step_text: The text of the Then step that asserts the invariant, if there is one.
-        needs: The capabilities that a topology must offer for that step (see ``fenceline.stacks.offers``).
+        needs: The capabilities that a topology must offer for that step (see ``fenceline.stacks.capabilities``).
         needs_status: A violation shows only if the harness queries the cluster's status.
         needs_healing: A violation shows only after the scenario's faults have been healed.
     """

@@ -33,7 +33,7 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, Judgement, Verdict
 from fenceline.observe.log import EventLog
-from fenceline.stacks.offers import offers
+from fenceline.stacks.capabilities import capabilities_of
 
 #: The log is looked through no more often than this (s): the observers share the interpreter with us.
 _LOOK_AGAIN_S = 0.25
@@ -274,7 +274,7 @@ class _Ending:
 
 
 def _configuration_problems(cluster: Any) -> list[str]:
-    if "configuration" not in offers(cluster.topology):
+    if "configuration" not in capabilities_of(cluster.topology):
         return []
     try:
         digests = configurations(cluster)

@@ -15,13 +15,13 @@ from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
 from fenceline.scenario.reading import Reading, readings
 from fenceline.scenario.roles import THE_DC
-from fenceline.stacks.offers import lacking
+from fenceline.stacks.capabilities import missing_capabilities_reason
 
 _GIVEN = re.compile(r'the topology "([^"]+)" is up and "([^"]+)" is answering(, with)?$')
 
 
 def needs(*abilities: str) -> Callable:
-    """Marks a step function: its scenario's stack must offer ``abilities`` (``fenceline.stacks.offers``). In these,
+    """Marks a step function: its scenario's stack must offer ``abilities`` (``fenceline.stacks.capabilities``). In these,
     {name} stands for a word of the step."""
     def mark(function: Callable) -> Callable:
         function.needs = abilities
@@ -180,7 +180,7 @@ def ability_problems(path: Path, feature: Any, contexts: Iterable[Any], own: Seq
             taken = list(_taken(steps, contexts))
             begun = _begun(taken)
             for step, kind, text, context in taken:
-                why = lacking(topology, {*needed(context, text), *_needed_by_faults(context)}) or _not_there(
+                why = missing_capabilities_reason(topology, {*needed(context, text), *_needed_by_faults(context)}) or _not_there(
                     context, text, known) or _nothing_to_heal(context, begun)
                 if why:
                     yield f"{path}:{step.line_number}: {kind.capitalize()} {text}: {why}"

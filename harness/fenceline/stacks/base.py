@@ -1,4 +1,4 @@
-"""What every kind of cluster software is to the harness: a stack."""
+"""The interface between the harness and a cluster stack, such as Pacemaker, Heartbeat or keepalived."""
 
 from __future__ import annotations
 
@@ -11,18 +11,21 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, M
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Session
 from fenceline.model.topology import Topology
-from fenceline.stacks.offers import daemons
+from fenceline.stacks.capabilities import stack_daemons
 from fenceline.stacks.state import ClusterState
 
-#: By when (s; longer where machines are emulated) a guest that can be reached has run the smallest command.
-_HEARD_WITHIN = 5.0
+#: Time in which a reachable guest must run a trivial command. It is scaled up on emulated machines.
+_SSH_CHECK_TIMEOUT_S = 5.0
 
 
 class Stack(Protocol):
-    """The cluster software of one topology, on all of its machines.
+    """The cluster software of one topology, across all of its machines.
 
-    ``daemons`` are what a fault may kill, and how ``pgrep -x`` knows them; ``logs`` the files that tell what it did.
-    What a stack does not offer (see ``offers``) raises ``ClusterError`` naming the stack.
+    An operation that the stack does not support (see ``fenceline.stacks.capabilities``) raises ``ClusterError``.
+
+    Attributes:
+        daemons: {daemon that a fault may kill: its process name for ``pgrep -x``}.
+        logs: Paths of the stack's log files in the guests.
     """
 
     name: str
@@ -31,66 +34,68 @@ class Stack(Protocol):
     logs: tuple[str, ...]
 
     def seed_member(self, node: str, seed: Seed) -> None:
-        """Makes the node of ``seed`` a member that starts its cluster software at every boot."""
+        """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
 
     def seed_helper(self, node: str, seed: Seed) -> None:
-        """Makes the node of ``seed``, which is no member, what its role says."""
+        """Add to ``seed`` what the role of ``node`` needs. The node is not a cluster member."""
 
     def members_seen_by(self, node: str) -> frozenset[str]:
-        """Whom ``node`` itself must see to be a whole cluster's member."""
+        """Return the members that ``node`` must see when the cluster is healthy."""
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
-        """The cluster as ``node`` sees it, or the first member that answers.
+        """Return the cluster state as seen by ``node``, or by the first member that answers.
 
         Raises:
-            ClusterError: no member answers within ``within`` seconds each.
-            ClusterSilent: likewise, though they can be reached.
+            ClusterError: If no member answers within ``within`` seconds each.
+            ClusterSilent: If no member answers although some are reachable over SSH.
         """
 
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
-        """What one of the cluster's own commands prints, on ``node`` or the first online member.
+        """Run a command of the stack on ``node``, or on the first online member, and return its output.
 
         Raises:
-            ClusterError: it failed, or no member is online.
+            ClusterError: If the command fails or no member is online.
         """
 
     def move(self, service: str, target: str | None) -> None:
-        """Begins a clean relocation of ``service`` to ``target``, or away from where it is."""
+        """Start a clean move of ``service`` to ``target``, or to any other node if that is None."""
 
     def clear_moves(self, service: str) -> None:
-        """Takes away what a move leaves in force."""
+        """Remove the constraints that a move of ``service`` left behind."""
 
     def has_moves(self, service: str) -> bool:
-        """Whether the cluster itself shows that ``service`` was moved and the move not yet cleared."""
+        """Return whether the cluster shows a move of ``service`` that has not been cleared."""
 
     def standby(self, node: str, on: bool) -> None:
-        """Puts ``node`` into standby, or back."""
+        """Put ``node`` into standby, or take it out."""
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """Starts one of ``daemons`` on ``node`` again, if nobody else has."""
+        """Start one of ``daemons`` on ``node`` unless it is already running."""
 
     def cleanup(self) -> None:
-        """Forgets failures, so that the next scenario sees its own only."""
+        """Clear the recorded failures, so that the next scenario sees only its own."""
 
     def epoch(self) -> int | None:
-        """How often the cluster's configuration was changed; None where the software does not count.
+        """Return the version counter of the cluster configuration, or None if the stack has none.
 
         Raises:
-            ClusterError: no member tells.
+            ClusterError: If no member answers.
         """
 
 
 @runtime_checkable
 class BansNodes(Protocol):
-    """Its ability ``ban``: a service can be forbidden to run on a node; ``clear_moves`` allows it again."""
+    """The ability ``ban``: forbid a service on a node. ``clear_moves`` lifts the ban."""
 
     def ban(self, service: str, node: str) -> None: ...
 
 
 @runtime_checkable
 class HasProperties(Protocol):
-    """Its ability ``configuration``: the members share one, which is changed while it runs. None is a property that is
-    not in it; with a ``node``, in that one's own copy."""
+    """The ability ``configuration``: the members share properties that can be changed at run time.
+
+    The getters return None for a property that is not set. With ``node``, they read that node's local copy.
+    """
 
     def property(self, name: str, node: str | None = None) -> str | None: ...
     def original_property(self, name: str) -> str | None: ...
@@ -100,52 +105,57 @@ class HasProperties(Protocol):
 
 @runtime_checkable
 class MaintainsNodes(Protocol):
-    """Its ability ``node maintenance``: it can be told to leave alone whatever runs on a node."""
+    """The ability ``node maintenance``: stop managing the resources on one node."""
 
     def node_maintenance(self, node: str, on: bool) -> None: ...
 
 
 @runtime_checkable
 class SwitchesServices(Protocol):
-    """Its ability ``service switch``: it can be told to stop a service, and keeps it stopped."""
+    """The ability ``service switch``: stop a service and keep it stopped."""
 
     def switch_service(self, service: str, on: bool) -> None: ...
     def is_switched_off(self, service: str) -> bool: ...
 
 
-#: What only some stacks can, by the word that a topology offers for it: known before any stack runs.
+#: {capability name: the protocol that a stack with this optional ability implements}
 ABILITIES: Mapping[str, type] = {"ban": BansNodes, "configuration": HasProperties, "node maintenance": MaintainsNodes,
                                  "service switch": SwitchesServices}
 
 
-def able(stack: Any, ability: str) -> Any:
-    """``stack``, which has the ``ability``, one of ABILITIES.
+def require_ability(stack: Any, ability: str) -> Any:
+    """Return ``stack`` after checking that it has ``ability``, a key of ABILITIES.
 
     Raises:
-        ClusterError: it has not.
+        ClusterError: If the stack lacks the ability.
     """
     if not isinstance(stack, ABILITIES[ability]):
         raise ClusterError(f"the {stack.name} stack offers no {ability}")
     return stack
 
 
-class _Told(Protocol):
-    """What a member told of itself: at least whether its cluster software runs."""
+class _NodeStatus(Protocol):
+    """The status that a member reports. It says at least whether the stack is running there."""
 
     running: bool
 
 
-_T = TypeVar("_T", bound=_Told)
+_StatusT = TypeVar("_T", bound=_NodeStatus)
 
 
 class SessionStack(ABC):
-    """What the stacks share: they work through ``sessions``, one per node. ``is_reachable`` says whether a node's CPUs
-    execute, ``slowdown`` how much slower than real ones its machines are."""
+    """Base class for stacks that are controlled over SSH.
+
+    Args:
+        sessions: {node: its SSH session}.
+        is_reachable: Returns whether a node is powered on and not paused.
+        slowdown: How many times slower than real hardware the machines are.
+    """
 
     def __init__(self, topology: Topology, sessions: Mapping[str, Session], is_reachable: Callable[[str], bool],
                  slowdown: float) -> None:
         self.topology = topology
-        self.daemons = daemons(topology)
+        self.daemons = stack_daemons(topology)
         self._sessions = sessions
         self._is_reachable = is_reachable
         self._slowdown = slowdown
@@ -155,77 +165,89 @@ class SessionStack(ABC):
         """See ``Stack``."""
 
     def members_seen_by(self, node: str) -> frozenset[str]:
-        """Every node sees every node."""
+        """Return all cluster nodes."""
         return frozenset(self.topology.cluster_nodes)
 
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
-        """What ``arguments`` print on ``node``, or on a member that is online and can be reached.
+        """Run ``arguments`` on ``node``, or on an online and reachable member, and return the output.
 
         Raises:
-            ClusterError: they failed, or there is no such member.
+            ClusterError: If the command fails or there is no such member.
         """
-        name = node or self._one_online()
+        name = node or self._pick_online_node()
         if name is None:
-            raise ClusterError(f"no member is online that could run `{' '.join(arguments)}`")
-        return self._bounded(name, arguments, within)
+            raise ClusterError(f"no member is online to run `{' '.join(arguments)}`")
+        return self._run_with_timeout(name, arguments, within)
 
-    def _one_online(self) -> str | None:
-        """The member that told the state, if it is online: another one may only seem so, as it was before its reset."""
+    def _pick_online_node(self) -> str | None:
+        """Return an online member, preferably the one that reported the state.
+
+        Another member may still be listed as online although it was just reset.
+        """
         state = self.state()
         online = [name for name in state.online() if self._is_reachable(name)]
         return state.seen_by if state.seen_by in online else next(iter(online), None)
 
-    def _bounded(self, node: str, arguments: Sequence[str], within: float) -> str:
-        """What ``arguments`` print on ``node``; the guest itself ends them after ``within`` s, more where machines are
-        emulated. Some that hang take its CPU from the cluster for ever: a crm_mon or crm_attribute of Pacemaker 2.1.5
-        on which pacemakerd hangs up asks on and on (pcmk_dispatch_ipc)."""
+    def _run_with_timeout(self, node: str, arguments: Sequence[str], within: float) -> str:
+        """Run ``arguments`` on ``node`` under timeout(1), and return the output.
+
+        The guest kills the command after ``within`` seconds, scaled by the slowdown. A hung command would otherwise
+        take CPU from the cluster for ever: crm_mon and crm_attribute of Pacemaker 2.1.5 spin in pcmk_dispatch_ipc when
+        pacemakerd closes the connection.
+        """
         limit = math.ceil(within * self._slowdown)
         return self._sessions[node].run(["timeout", str(limit), *arguments], within=limit + 1).out
 
-    def _away_from_owner(self, service: str) -> str:
-        """The first member that has not got ``service``."""
+    def _first_non_owner(self, service: str) -> str:
+        """Return the first member that does not run ``service``."""
         owner = self.state().owner(service)
         return next(node for node in self.topology.cluster_nodes if node != owner)
 
     def epoch(self) -> int | None:
-        """See ``Stack``: most do not count."""
+        """Return None: most stacks do not count configuration changes."""
         return None
 
-    def _ask_members(self, ask: Callable[[str], _T], node: str | None, nobody: str) -> tuple[dict[str, _T], str]:
-        """What each member that can be reached tells, and whose view counts: that of ``node``, or of the first whose
-        software runs, or of the first that answers.
+    def _query_members(self, query: Callable[[str], _StatusT], node: str | None, error_message: str) -> tuple[dict[str, _StatusT], str]:
+        """Query all reachable members, and choose the member whose view counts.
+
+        Returns:
+            ({member: its status}, the chosen member). That is ``node`` if given, else the first member on which the
+            stack runs, else the first that answers.
 
         Raises:
-            ClusterError: ``nobody``, as that member does not answer.
-            ClusterSilent: likewise, though it can be reached.
+            ClusterError: With ``error_message``, if the chosen member does not answer.
+            ClusterSilent: If it does not answer although it is reachable over SSH.
         """
-        told, failed = {}, {}
+        statuses, failed = {}, {}
         for name in self.topology.cluster_nodes:
             if self._is_reachable(name):
                 try:
-                    told[name] = ask(name)
+                    statuses[name] = query(name)
                 except FencelineError as error:
                     failed[name] = error
-        seer = node or next((name for name, one in told.items() if one.running), next(iter(told), None))
-        if seer not in told:
-            raise self._silence(nobody, failed)
-        return told, seer
+        seen_by = node or next((name for name, status in statuses.items() if status.running), next(iter(statuses), None))
+        if seen_by not in statuses:
+            raise self._no_answer_error(error_message, failed)
+        return statuses, seen_by
 
-    def _silence(self, nobody: str, failed: Mapping[str, FencelineError]) -> ClusterError:
-        """What it is that nobody told: the cluster's silence, where those who were asked can be reached. What was told
-        and can't be read is our own trouble."""
-        deaf = [name for name, error in failed.items() if not self._is_heard(name, error)]
-        heard = () if any(isinstance(error, UnreadableOutput) for error in failed.values()) else tuple(
-            name for name in failed if name not in deaf)
+    def _no_answer_error(self, message: str, failed: Mapping[str, FencelineError]) -> ClusterError:
+        """Return the error to raise when no member reported the state.
+
+        The error is ``ClusterSilent`` if a member is reachable but its stack did not answer. Output that cannot be
+        parsed is a failure of the harness, so it gives a plain ``ClusterError``.
+        """
+        unreachable = [name for name, error in failed.items() if not self._is_stack_failure(name, error)]
+        silent = () if any(isinstance(error, UnreadableOutput) for error in failed.values()) else tuple(
+            name for name in failed if name not in unreachable)
         detail = "\n".join(error.message for error in failed.values())
-        return ClusterSilent(nobody, detail, heard, tuple(deaf)) if heard else ClusterError(nobody, detail)
+        return ClusterSilent(message, detail, silent, tuple(unreachable)) if silent else ClusterError(message, detail)
 
-    def _is_heard(self, node: str, error: FencelineError) -> bool:
-        """Whether ``error`` is the cluster software's own: SSH works, and something else does run on ``node``."""
+    def _is_stack_failure(self, node: str, error: FencelineError) -> bool:
+        """Return whether the stack caused ``error``, because SSH works and ``node`` still runs other commands."""
         if isinstance(error, (MachineError, UnreadableOutput)):
             return False
         try:
-            self._sessions[node].run("true", within=_HEARD_WITHIN * self._slowdown)
+            self._sessions[node].run("true", within=_SSH_CHECK_TIMEOUT_S * self._slowdown)
         except FencelineError:
             return False
         return True
@@ -233,6 +255,5 @@ class SessionStack(ABC):
 
 def make_stack(topology: Topology, sessions: Mapping[str, Session], bmc_password: str,
                is_reachable: Callable[[str], bool], slowdown: float = 1.0) -> Stack:
-    """The stack that ``topology`` asks for; ``is_reachable`` says whether a node's CPUs execute, ``slowdown`` how much
-    slower than real ones its machines are."""
+    """Create the stack that ``topology`` names. See ``SessionStack`` for the arguments."""
     return topology.stack.make(topology, sessions, bmc_password, is_reachable, slowdown)

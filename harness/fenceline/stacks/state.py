@@ -1,4 +1,4 @@
-"""What every kind of cluster software says about itself, in one form."""
+"""The state that a cluster reports about itself, in one form for all stacks."""
 
 from __future__ import annotations
 
@@ -20,8 +20,14 @@ class MemberState:
 
 @dataclass(frozen=True, slots=True)
 class ResourceState:
-    """A resource: ``nodes`` where it is active, ``role`` as the stack calls it, ``group`` it belongs to. Of a clone
-    there is one for each instance, all of one name. One that is only being started is not active yet."""
+    """The state of a resource. A clone has one for each instance, all with the same name.
+
+    Attributes:
+        role: The role in the stack's own terms.
+        nodes: The nodes on which the resource is active.
+        active: False while the resource is still starting.
+        group: The group that contains the resource, if any.
+    """
 
     name: str
     agent: str
@@ -35,8 +41,13 @@ class ResourceState:
 
 @dataclass(frozen=True, slots=True)
 class ClusterState:
-    """A snapshot taken on node ``seen_by``. ``failures`` are the cluster's own words; ``fencing`` the history of
-    fence actions, newest first."""
+    """A snapshot of the cluster, taken on the node ``seen_by``.
+
+    Attributes:
+        coordinator: The DC, if the stack has one.
+        failures: Failed actions, as the stack describes them.
+        fencing: The history of fence actions, newest first.
+    """
 
     seen_by: str
     quorate: bool
@@ -49,35 +60,38 @@ class ClusterState:
     versions: dict[str, str] = field(default_factory=dict)
 
     def online(self) -> tuple[str, ...]:
-        """Names of the nodes that are online."""
+        """Return the names of the nodes that are online."""
         return tuple(member.name for member in self.members if member.online)
 
     def owner(self, service: str) -> str | None:
-        """The one node on which the whole group ``service`` runs; None where it is down, in part or spread out, or
-        where its node is lost: what an unclean node still runs, nobody knows."""
-        parts = self.parts(service)
-        nodes = {node for part in parts for node in part.nodes}
-        if not parts or len(nodes) != 1 or not all(part.active and not part.failed for part in parts):
+        """Return the node that runs all resources of ``service``.
+
+        Returns None if the service is down, partly down or spread over nodes. Also returns None if its node is lost,
+        because the state of an unclean node is unknown.
+        """
+        resources = self.parts(service)
+        nodes = {node for resource in resources for node in resource.nodes}
+        if not resources or len(nodes) != 1 or not all(resource.active and not resource.failed for resource in resources):
             return None
         node = nodes.pop()
         return node if node in self.online() else None
 
     def owners(self, service: str) -> tuple[str, ...]:
-        """The nodes on which the whole group ``service`` runs; several only for one that is active on all."""
-        where: dict[str, set[str]] = {}
-        for part in self.parts(service):
-            where.setdefault(part.name, set()).update(part.nodes)
-        return tuple(node for node in self.online() if where and all(node in nodes for nodes in where.values()))
+        """Return the nodes that run all resources of ``service``. Only a cloned service has more than one."""
+        nodes_by_resource: dict[str, set[str]] = {}
+        for resource in self.parts(service):
+            nodes_by_resource.setdefault(resource.name, set()).update(resource.nodes)
+        return tuple(node for node in self.online() if nodes_by_resource and all(node in nodes for nodes in nodes_by_resource.values()))
 
     def parts(self, service: str) -> tuple[ResourceState, ...]:
-        """What ``service`` is made of."""
-        return tuple(one for one in self.resources if service in (one.group, one.name))
+        """Return the resources of ``service``."""
+        return tuple(resource for resource in self.resources if service in (resource.group, resource.name))
 
     def holder(self, remote: str) -> str | None:
-        """The member that holds the connection to the node ``remote``; None while nobody does, or it is being made."""
-        return next((one.nodes[0] for one in self.resources
-                     if one.name == remote and one.active and not one.failed and len(one.nodes) == 1), None)
+        """Return the member that holds the connection to the remote node ``remote``, or None until it is connected."""
+        return next((resource.nodes[0] for resource in self.resources
+                     if resource.name == remote and resource.active and not resource.failed and len(resource.nodes) == 1), None)
 
     def as_dict(self) -> dict[str, Any]:
-        """The snapshot for the event log."""
+        """Return the snapshot as data for the event log."""
         return asdict(self)

@@ -1,4 +1,4 @@
-"""Disk images that storage machines get beside their own two."""
+"""Creation of the data disk images of storage machines, in addition to their root and seed disks."""
 
 from __future__ import annotations
 
@@ -15,26 +15,31 @@ from fenceline.daemons import tables
 from fenceline.model.strict import guest_path
 from fenceline.model.topology import Topology
 
-EXPORTED = "export"  # the folder of a file system that its service exports
-_MADE = 1_700_000_000  # s since 1970: when the content of every disk was made
-FIRST_DISK = "c"  # the letter after the root disk and the seed
+EXPORT_DIRECTORY = "export"  # the directory of a file system that its service exports
+_FIXED_TIMESTAMP = 1_700_000_000  # Unix time given to all files, so that images are reproducible
+FIRST_DISK = "c"  # the drive letter after the root and seed disks
 
 
-def content(topology: Topology, volume: str, folder: Path,
+def initial_content(topology: Topology, volume: str, folder: Path,
             files: Mapping[str, str] = MappingProxyType({})) -> dict[str, str | Path | None]:
-    """What the new disk ``volume`` holds: a page that names it, its own ``files``, the database that has its files
-    there, the folder that is to be exported."""
-    found: dict[str, str | Path | None] = {"index.html": f"{topology.name}: {volume}\n", **files}
+    """Return the initial content of the disk ``volume``, in the form that ``make_disk`` takes.
+
+    It consists of an index.html that names the disk, ``files``, and the database or export directory that a service
+    keeps there.
+    """
+    entries: dict[str, str | Path | None] = {"index.html": f"{topology.name}: {volume}\n", **files}
     if tables.has_database(topology, volume):
-        found[tables.DATA] = tables.data_path(folder)
+        entries[tables.DATA] = tables.data_path(folder)
     if any(service.export and volume in service.filesystem.disks.values() for service in topology.services.values()):
-        found[EXPORTED] = None
-    return found
+        entries[EXPORT_DIRECTORY] = None
+    return entries
 
 
 def clustered_mkfs(cluster: str, name: str, filesystem: str, journals: int, device: str) -> str:
-    """The shell command that makes a cluster file system on ``device``, if it is empty: not on this host, which need
-    not have the tools, but on the machine that exports it, before anybody can use it."""
+    """Return a shell command that creates a cluster file system on ``device`` if that is empty.
+
+    The command runs on the machine that exports the device, before any node can use it. The host may lack the tools.
+    """
     command = {
         "gfs2": f"mkfs.gfs2 -q -O -p lock_dlm -t {cluster}:{name} -j {journals} -J 8 {device}",
         "ocfs2": f"mkfs.ocfs2 -q -x -F --cluster-stack=pcmk --cluster-name={cluster} -N {journals} -T mail -b 4096 "
@@ -45,12 +50,16 @@ def clustered_mkfs(cluster: str, name: str, filesystem: str, journals: int, devi
 
 def make_disk(path: Path, size: int, filesystem: str | None, label: str,
               content: Mapping[str, str | Path | None]) -> Path:
-    """Makes ``path`` a sparse raw image of ``size`` bytes, with a ``filesystem`` that holds ``content``: by name, a
-    text, or the path of a folder that is copied, or None: an empty folder.
+    """Create a sparse raw disk image at ``path`` and return the path.
+
+    Args:
+        size: Size in bytes.
+        filesystem: The file system to create, or None for an empty disk.
+        content: {name: text of a file, path of a directory to copy, or None for an empty directory}.
 
     Raises:
-        HostError: cp or mkfs failed; the message has its words. Or two names of ``content`` collide.
-        UnsafePathError: a name of ``content`` leads out of the disk.
+        HostError: If cp or mkfs fails, or two names in ``initial_content`` collide.
+        UnsafePathError: If a name in ``initial_content`` leads out of the disk.
     """
     with path.open("wb") as raw:
         raw.truncate(size)
@@ -58,16 +67,16 @@ def make_disk(path: Path, size: int, filesystem: str | None, label: str,
         folder = path.with_suffix(".content")
         folder.mkdir(exist_ok=True)
         _fill(folder, label, content)
-        # lazy initialisation would write for minutes in the background of every measurement
-        # nor is anything left to chance or to the day: the same content gives the same disk
-        own = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{label}.fenceline"))
-        _e2fsprogs([f"mkfs.{filesystem}", "-q", "-F", "-L", label[:16], "-U", own, "-E",
-                    f"lazy_itable_init=0,lazy_journal_init=0,hash_seed={own}", "-d", str(folder), str(path)],
+        # Lazy initialization would write in the background for minutes and disturb measurements. The fixed UUID and
+        # hash seed make the same content give the same image.
+        fixed_uuid = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{label}.fenceline"))
+        _run_e2fsprogs([f"mkfs.{filesystem}", "-q", "-F", "-L", label[:16], "-U", fixed_uuid, "-E",
+                    f"lazy_itable_init=0,lazy_journal_init=0,hash_seed={fixed_uuid}", "-d", str(folder), str(path)],
                    f"{label} ({size} bytes)")
-        # mkfs copies the host's times, and nobody can set a ctime there
+        # mkfs copies the times of the host's files, whose ctime cannot be set.
         names = ["/", *(_debugfs_name(file.relative_to(folder), label) for file in folder.rglob("*"))]
-        _e2fsprogs(["debugfs", "-w", "-f", "-", str(path)], label,
-                   "".join(f'sif "{name}" {time}time @{_MADE}\n' for name in names for time in "acm"))
+        _run_e2fsprogs(["debugfs", "-w", "-f", "-", str(path)], label,
+                   "".join(f'sif "{name}" {time}time @{_FIXED_TIMESTAMP}\n' for name in names for time in "acm"))
     return path
 
 
@@ -95,8 +104,8 @@ def _debugfs_name(path: Path, label: str) -> str:
         raise HostError(f"a file of the disk {label}: {error}") from error
 
 
-def _e2fsprogs(command: list[str], of: str, told: str = "") -> None:
-    done = subprocess.run(command, input=told, capture_output=True, text=True, check=False, timeout=120,
-                          env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_MADE)})
+def _run_e2fsprogs(command: list[str], subject: str, stdin: str = "") -> None:
+    done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, timeout=120,
+                          env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_FIXED_TIMESTAMP)})
     if done.returncode:
-        raise HostError(f"{command[0]} of {of} failed: {done.stderr.strip()}")
+        raise HostError(f"{command[0]} of {subject} failed: {done.stderr.strip()}")

@@ -1,4 +1,4 @@
-"""What mount(8) is told about a service's file system, whatever it is on: one place for every stack."""
+"""The mount(8) arguments of a service's file system, for every kind of storage and every stack."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from fenceline.model.storage import Mount
 from fenceline.model.topology import Filesystem, Topology
 
 
-def mount_of(topology: Topology, part: Filesystem) -> Mount:
-    """How ``part`` is mounted."""
-    kind, disk = topology.disk_of(part)
-    return kind.mount(topology, part, disk.name)
+def mount_of(topology: Topology, filesystem: Filesystem) -> Mount:
+    """Return the device, type and options with which ``filesystem`` is mounted."""
+    kind, disk = topology.disk_of(filesystem)
+    return kind.mount(topology, filesystem, disk.name)

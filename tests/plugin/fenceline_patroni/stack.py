@@ -50,7 +50,7 @@ class PatroniStack(SessionStack):
         Raises:
             ClusterError: none does.
         """
-        told, seer = self._ask_members(lambda name: self._status(name, within * self._slowdown), node,
+        told, seer = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
                                        "no member tells the cluster's state")
         return status.cluster_state(self.topology, told, seer)
 

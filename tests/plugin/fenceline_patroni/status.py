@@ -8,13 +8,13 @@ from dataclasses import dataclass
 
 from fenceline.core.errors import UnreadableOutput
 from fenceline.model.topology import Topology
-from fenceline.stacks.sections import ADDRESSES, addresses
+from fenceline.stacks.status_sections import ADDRESSES_COMMAND, parse_addresses
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 from fenceline_patroni.config import API, CLIENTS
 from fenceline_patroni.membership import RUNNING
 
 COMMAND = (f"curl -sm 3 http://127.0.0.1:{API}/cluster; echo; echo -- health; "
-           f"curl -sm 3 http://127.0.0.1:{CLIENTS}/health; echo; {ADDRESSES}")
+           f"curl -sm 3 http://127.0.0.1:{CLIENTS}/health; echo; {ADDRESSES_COMMAND}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +47,7 @@ def parse(node: str, text: str) -> MemberStatus:
     return MemberStatus("members" in cluster, '"true"' in sections["health"],
                         next((one["name"] for one in members if one.get("role") in ("leader", "standby_leader")), None),
                         {one["name"]: one.get("state", "unknown") for one in members}, bool(cluster.get("pause")),
-                        addresses(sections["addresses"].splitlines()))
+                        parse_addresses(sections["addresses"].splitlines()))
 
 
 def cluster_state(topology: Topology, told: Mapping[str, MemberStatus], seen_by: str) -> ClusterState:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from fenceline.chaos.states import State
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
-from fenceline.stacks.offers import lacking
+from fenceline.stacks.capabilities import missing_capabilities_reason
 
 #: Seconds from a moment to the action: at once, during the activity that starts there, or just after it.
 DELAYS_S = (0.0, 0.05, 0.2, 0.5, 1.0, 2.0)
@@ -45,7 +45,7 @@ def failover_moments(topology: Topology, service: str) -> tuple[Moment, ...]:
             possible += [Moment(f"node {node} has mounted", State.TAKING_OVER, active_node) for node in standbys]
         if settings.vip is not None:
             possible += [Moment(f"node {node} has the VIP", State.TAKING_OVER, active_node) for node in standbys]
-    if lacking(topology, ["quorum"]) is None and len(topology.cluster_nodes) > 2:
+    if missing_capabilities_reason(topology, ["quorum"]) is None and len(topology.cluster_nodes) > 2:
         possible += [Moment(f"node {node} loses quorum", State.NO_QUORUM) for node in topology.cluster_nodes]
     possible += [Moment(f"node {node} boots", State.FORMING, (node,)) for node in topology.cluster_nodes]
     if any(kind.promotes for kind in storage_kinds_in(topology)):

@@ -13,7 +13,7 @@ from fenceline.core.masking import one_line
 from fenceline.judge.timeline.fault_records import serves_clients
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Service, Topology
-from fenceline.stacks.offers import offers
+from fenceline.stacks.capabilities import capabilities_of
 from fenceline.storage.drbd.resources import resource_of
 
 _CHAOS_S = 60
@@ -150,7 +150,7 @@ def _for_active_active(scenario: Scenario, name: str) -> Scenario:
 
 def _active_passive_scenarios(topology: Topology, name: str, service: Service, budget: float) -> Iterator[Scenario]:
     """Yield the scenarios for a service that runs on one node at a time."""
-    capabilities = offers(topology)
+    capabilities = capabilities_of(topology)
     within = f"within {budget:g} seconds"
     can_fail_over = f"failover {name}" in capabilities
     relocates = f'Then "{name}" relocates to the standby {within}' if can_fail_over else f'Then "{name}" answers {within}'

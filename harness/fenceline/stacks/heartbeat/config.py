@@ -1,4 +1,7 @@
-"""ha.cf, authkeys and haresources from a topology; see ha.cf(5), authkeys(5) and ResourceManager's own comments."""
+"""Generation of ha.cf, authkeys and haresources for a topology.
+
+See ha.cf(5), authkeys(5) and the comments in Heartbeat's ResourceManager script.
+"""
 
 from __future__ import annotations
 
@@ -17,22 +20,22 @@ _IPFAIL = "/usr/libexec/heartbeat/ipfail"
 
 
 def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
-    """ha.cf of ``node``: the nodes' cards may have different names."""
+    """Return the text of ha.cf for ``node``. Interface names may differ between nodes."""
     stack = topology.stack
     lines = [f"logfile {LOG}", f"debugfile {DEBUG_LOG}", "logfacility none",
-             f"keepalive {_time(stack.keepalive)}", f"warntime {_time(stack.warntime)}",
-             f"deadtime {_time(stack.deadtime)}", f"initdead {_time(stack.initdead)}"]
+             f"keepalive {_format_time(stack.keepalive)}", f"warntime {_format_time(stack.warntime)}",
+             f"deadtime {_format_time(stack.deadtime)}", f"initdead {_format_time(stack.initdead)}"]
     if stack.deadping is not None:
-        lines.append(f"deadping {_time(stack.deadping)}")
+        lines.append(f"deadping {_format_time(stack.deadping)}")
     lines.append(f"udpport {stack.udpport}")
     for network in topology.networks_with("heartbeat"):
-        card = device(topology, node, network)
+        interface = device(topology, node, network)
         if stack.media == "bcast":
-            lines.append(f"bcast {card}")
+            lines.append(f"bcast {interface}")
         elif stack.media == "mcast":
-            lines.append(f"mcast {card} {stack.mcast_group} {stack.udpport} 1 0")
+            lines.append(f"mcast {interface} {stack.mcast_group} {stack.udpport} 1 0")
         else:
-            lines += [f"ucast {card} {address(topology, peer, network)}"
+            lines += [f"ucast {interface} {address(topology, peer, network)}"
                       for peer in topology.cluster_nodes if peer != node]
     lines.append(f"auto_failback {'on' if auto_failback(topology) else 'off'}")
     lines += [f"node {member}" for member in topology.cluster_nodes]
@@ -42,67 +45,67 @@ def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
     if stack.ipfail:
         lines += [f"respawn hacluster {_IPFAIL}", "apiauth ipfail gid=haclient uid=hacluster"]
     if IPMI in topology.fencing.devices:
-        # one device per asking node: of several that it may use, heartbeat keeps the last, and shoots whom that one
-        # belongs to
-        lines += [f"stonith_host {asker} external/ipmi {victim} {bmc_address(topology, victim)} {BMC_USER} "
-                  f"{bmc_password} lanplus" for asker, victim in permutations(topology.cluster_nodes, 2)]
-    lines += [f"{word} {value}" for word, values in stack.extra.items()
+        # Give each node exactly one device. If it has several, Heartbeat uses the last one, whichever node that fences.
+        lines += [f"stonith_host {executioner} external/ipmi {victim} {bmc_address(topology, victim)} {BMC_USER} "
+                  f"{bmc_password} lanplus" for executioner, victim in permutations(topology.cluster_nodes, 2)]
+    lines += [f"{directive} {value}" for directive, values in stack.extra.items()
               for value in ([values] if isinstance(values, str) else values)]
     lines.append("crm no")
     return "\n".join(lines) + "\n"
 
 
 def auto_failback(topology: Topology) -> bool:
-    """Whether services go back to their preferred node when it returns."""
+    """Return whether services move back to their preferred node when it returns."""
     return any(service.domain.failback for service in topology.services.values())
 
 
 def authkeys(method: str, secret: str) -> str:
-    """authkeys, mode 600; crc has no secret."""
+    """Return the text of authkeys, which needs mode 600. The method crc has no secret."""
     return f"auth 1\n1 {method}{'' if method == 'crc' else ' ' + secret}\n"
 
 
 def haresources(topology: Topology) -> str:
-    """haresources, which must be the same on both nodes: a line per service, its preferred node first."""
-    return "".join(f"{preferred(topology, name)} {' '.join(resources(topology, name, service))}\n"
+    """Return the text of haresources: one line per service, starting with its preferred node. Both nodes get the same.
+    """
+    return "".join(f"{preferred_node(topology, name)} {' '.join(resource_specs(topology, name, service))}\n"
                    for name, service in topology.services.items())
 
 
-def preferred(topology: Topology, service: str) -> str:
-    """The node whose line of haresources ``service`` is in."""
+def preferred_node(topology: Topology, service: str) -> str:
+    """Return the node that starts the haresources line of ``service``."""
     return topology.preferred_nodes(service)[0]
 
 
-def resources(topology: Topology, name: str, service: Service) -> list[str]:
-    """The words of ``service``'s group in haresources, in the order in which they start."""
-    return [_word(topology, name, part) for part in service.group]
+def resource_specs(topology: Topology, name: str, service: Service) -> list[str]:
+    """Return the haresources entries of the resources of ``service``, in start order."""
+    return [_resource_spec(topology, name, resource) for resource in service.group]
 
 
-def _word(topology: Topology, name: str, part: Resource) -> str:
-    """What haresources says for ``part``: two words where a DRBD resource is promoted first."""
-    if isinstance(part, Vip):
-        return f"IPaddr2::{part.address}/{service_subnet(topology).prefixlen}"
-    if isinstance(part, Filesystem):
-        mount = mount_of(topology, part)
-        promoted = f"drbddisk::{part.drbd} " if part.drbd is not None else ""
-        return f"{promoted}Filesystem::{mount.device}::{part.mountpoint}::{mount.fstype}::{mount.options}"
-    if not isinstance(part, (Daemon, AgentResource)):
-        raise TypeError(f"heartbeat has no {part.kind}")
-    kind, _, agent = part.agent.rpartition(":")
-    return f"OCF::{agent}::{ocf_instance(name, part)}" if kind.startswith("ocf") else agent
+def _resource_spec(topology: Topology, name: str, resource: Resource) -> str:
+    """Return the haresources entry of ``resource``. A file system on DRBD has a drbddisk entry before it."""
+    if isinstance(resource, Vip):
+        return f"IPaddr2::{resource.address}/{service_subnet(topology).prefixlen}"
+    if isinstance(resource, Filesystem):
+        mount = mount_of(topology, resource)
+        promoted = f"drbddisk::{resource.drbd} " if resource.drbd is not None else ""
+        return f"{promoted}Filesystem::{mount.device}::{resource.mountpoint}::{mount.fstype}::{mount.options}"
+    if not isinstance(resource, (Daemon, AgentResource)):
+        raise TypeError(f"heartbeat has no {resource.kind}")
+    kind, _, agent = resource.agent.rpartition(":")
+    return f"OCF::{agent}::{ocf_instance(name, resource)}" if kind.startswith("ocf") else agent
 
 
-def ocf_instance(service: str, part: Daemon | AgentResource) -> str:
-    """The name of the file with the parameters of an OCF agent."""
-    return f"{service}-{part.kind}"
+def ocf_instance(service: str, resource: Daemon | AgentResource) -> str:
+    """Return the name of the parameter file of an OCF resource."""
+    return f"{service}-{resource.kind}"
 
 
-def ocf_conf(part: Daemon | AgentResource, parameters: Mapping[str, str]) -> tuple[str, str]:
-    """(name of the agent, text of the parameter file) for heartbeat's wrapper of OCF agents."""
+def ocf_conf(resource: Daemon | AgentResource, parameters: Mapping[str, str]) -> tuple[str, str]:
+    """Return (agent name, text of the parameter file) for Heartbeat's OCF wrapper."""
     lines = ["OCF_ROOT=/usr/lib/ocf", *(f"OCF_RESKEY_{name}={value}" for name, value in parameters.items())]
-    return part.agent.rpartition(":")[2], "\n".join(lines) + "\n"
+    return resource.agent.rpartition(":")[2], "\n".join(lines) + "\n"
 
 
-def _time(seconds: float) -> str:
-    """A time as ha.cf takes it: whole seconds, or milliseconds with their unit."""
+def _format_time(seconds: float) -> str:
+    """Format a time for ha.cf: whole seconds, or milliseconds with the unit."""
     return f"{seconds:.0f}" if seconds == int(seconds) else f"{seconds * 1000:.0f}ms"

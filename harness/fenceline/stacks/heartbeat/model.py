@@ -1,4 +1,4 @@
-"""Heartbeat, as a topology says it and the rest of the house knows it."""
+"""The topology settings and the model of the Heartbeat stack."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Heartbeat(StackModel):
 
     abilities: ClassVar[frozenset[str]] = frozenset({"move", "standby"})
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
-    moves_by_preferred_node: ClassVar[bool] = True  # haresources knows no finer unit
+    moves_by_preferred_node: ClassVar[bool] = True  # haresources cannot move less than that
     spares_idle: ClassVar[bool] = True  # "Dead node ... gave up resources" (hb_rsc_recover_dead_resources)
     packets: ClassVar[str] = "heartbeat"
     known_daemons: ClassVar[Mapping[str, str]] = {"heartbeat": "heartbeat", "ipfail": "ipfail"}
@@ -34,25 +34,22 @@ class Heartbeat(StackModel):
 
     kind: Literal["heartbeat"]
     keepalive: Duration = Field(0.5, ge=0.05, description="time between two heartbeats")
-    warntime: Duration = Field(1.5, description="a heartbeat that is so late is said in the log")
-    deadtime: Duration = Field(3.0, description="a node that was silent for so long is dead")
+    warntime: Duration = Field(1.5, description="a heartbeat that is this late is logged")
+    deadtime: Duration = Field(3.0, description="a node that is silent for this long is declared dead")
     initdead: Duration = Field(20.0, description="the deadtime while the cluster starts")
-    deadping: Duration | None = Field(None, description="a ping node that was silent for so long is dead; absent: "
-                                                        "deadtime")
+    deadping: Duration | None = Field(None, description="a ping node that is silent for this long is declared dead; absent: deadtime")
     udpport: int = Field(694, ge=1, le=65535)
     media: Literal["ucast", "mcast", "bcast"] = Field("ucast", description="how heartbeats travel on every heartbeat "
                                                                            "network")
     mcast_group: IPv4Address = IPv4Address("239.0.0.1")
-    auth: Literal["crc", "md5", "sha1"] = Field("sha1", description="how heartbeats are signed; crc only checks")
-    ping: tuple[Name, ...] = Field((), description="ping nodes, each a member of its own for ipfail: machines, or "
-                                                   "'client', Fenceline's own address among the clients")
+    auth: Literal["crc", "md5", "sha1"] = Field("sha1", description="how heartbeats are signed; crc is only a checksum")
+    ping: tuple[Name, ...] = Field((), description="ping nodes, which ipfail counts separately: machines, or 'client' for Fenceline's own address in the client network")
     ping_group: dict[Name, tuple[Name, ...]] = Field(
         default_factory=dict, description="ping groups: alive while one of their machines answers")
-    ipfail: bool = Field(False, description="give the services away when the peer reaches more ping nodes")
+    ipfail: bool = Field(False, description="give up the services when the peer reaches more ping nodes")
 
     extra: dict[str, OptionValue | tuple[OptionValue, ...]] = Field(
-        default_factory=dict, description="directives of ha.cf beside the fields that there are, passed through as "
-                                          "they are; several values are several lines")
+        default_factory=dict, description="additional ha.cf directives, passed through unchanged; several values give several lines")
 
     @property
     def packets_port(self) -> int:
@@ -60,12 +57,12 @@ class Heartbeat(StackModel):
 
     @property
     def pinged(self) -> tuple[str, ...]:
-        """Every machine that is pinged, alone or in a group."""
+        """The machines that are pinged, individually or in a group."""
         return tuple(dict.fromkeys([*self.ping, *(name for group in self.ping_group.values() for name in group)]))
 
     @property
     def quorum(self) -> Quorum:
-        """None: in a split both go on."""
+        """Heartbeat has no quorum: in a partition both nodes keep running."""
         return NO_QUORUM
 
     @property
@@ -88,11 +85,11 @@ class Heartbeat(StackModel):
         return {name: process for name, process in self.known_daemons.items() if name != "ipfail" or self.ipfail}
 
     def moved_with(self, topology: Topology, service: str) -> tuple[str, ...]:
-        home = topology.preferred_nodes(service)[:1]
-        return tuple(other for other in topology.services if topology.preferred_nodes(other)[:1] == home)
+        preferred = topology.preferred_nodes(service)[:1]
+        return tuple(other for other in topology.services if topology.preferred_nodes(other)[:1] == preferred)
 
     def problems(self, topology: Topology) -> list[str]:
-        from fenceline.stacks.heartbeat.rules import problems
+        from fenceline.stacks.heartbeat.validation import problems
         return problems(topology)
 
     def make(self, topology: Topology, sessions: Mapping[str, Any], bmc_password: str,

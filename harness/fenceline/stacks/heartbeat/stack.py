@@ -1,4 +1,4 @@
-"""Heartbeat in haresources mode behind the stack protocol."""
+"""The ``Stack`` implementation for Heartbeat in haresources mode."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _TOOLS = "/usr/share/heartbeat"
 
 
 class HeartbeatStack(SessionStack):
-    """Configures, watches and commands the cluster of ``topology`` through ``sessions`` (one per node)."""
+    """Configures, queries and controls a Heartbeat cluster over SSH."""
 
     name = "heartbeat"
     logs = (config.LOG, config.DEBUG_LOG)
@@ -32,12 +32,12 @@ class HeartbeatStack(SessionStack):
         self._on_standby: set[str] = set()
 
     def seed_member(self, node: str, seed: Seed) -> None:
-        """Makes the node of ``seed`` a member that starts its cluster software at every boot."""
+        """Add to ``seed`` what makes ``node`` a cluster member that starts Heartbeat at every boot."""
         topology = self.topology
         seed.add("/etc/ha.d/ha.cf", config.ha_cf(topology, node, self._bmc_password), 0o600)
         seed.add("/etc/ha.d/authkeys", config.authkeys(topology.stack.auth, self._secret), 0o600)
         seed.add("/etc/ha.d/haresources", config.haresources(topology))
-        # Debian's default names a folder one too deep for heartbeat's own wrapper of OCF agents
+        # Debian's default path is one level too deep for Heartbeat's OCF wrapper.
         seed.add("/etc/sysconfig/heartbeat", "OCF_AGENTS=/usr/lib/ocf/resource.d\n")
         for name, service in topology.services.items():
             seed_daemon(seed, name, service)
@@ -46,10 +46,10 @@ class HeartbeatStack(SessionStack):
                 seed.add(config.OCF_CONF.format(agent=agent, instance=config.ocf_instance(name, service.daemon)), text)
             if service.filesystem:
                 seed.setup.append(f"mkdir -p {service.filesystem.mountpoint}")
-        # when heartbeat restarts itself, as after a split, the unit's first process ends: its ExecStop would stop the
-        # new one
+        # When Heartbeat restarts itself, for example after a split brain, the unit's main process exits. Without this
+        # setting, ExecStop would then stop the new process.
         seed.add("/etc/systemd/system/heartbeat.service.d/fenceline.conf", "[Service]\nRemainAfterExit=yes\n")
-        # a rebooted node begins a new log: the agent reads membership from it
+        # Start a new log at each boot, because the guest agent reads the membership from it.
         seed.setup.append(f"rm -f {config.LOG} {config.DEBUG_LOG}")
         for kind in storage_kinds_in(topology):
             seed.late += kind.boot_commands(topology)
@@ -57,42 +57,46 @@ class HeartbeatStack(SessionStack):
             seed.late.append("systemctl start heartbeat.service")
 
     def seed_helper(self, node: str, seed: Seed) -> None:
-        """Heartbeat has no helpers: a ping node only has to be there."""
+        """Do nothing: a ping node needs no configuration."""
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
-        """The cluster as ``node`` sees it, or the first member whose heartbeat runs.
+        """Return the cluster state as seen by ``node``, or by the first member on which Heartbeat runs.
 
         Raises:
-            ClusterError: no member answers.
+            ClusterError: If no member answers.
         """
-        told, seer = self._ask_members(lambda name: self._status(name, within * self._slowdown), node,
-                                       "no member tells the cluster's state")
-        return status.cluster_state(self.topology, told, seer, frozenset(self._on_standby))
+        statuses, seen_by = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
+                                       "no member reports the cluster's state")
+        return status.cluster_state(self.topology, statuses, seen_by, frozenset(self._on_standby))
 
     def _status(self, node: str, within: float = 10.0) -> status.NodeStatus:
         return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out)
 
     def move(self, service: str, target: str | None) -> None:
-        """Clean relocation by ``hb_takeover``; to ``target`` or away from where it is. It takes along every service
-        that has the same preferred node: haresources knows no finer unit."""
-        target = target or self._away_from_owner(service)
-        which = "local" if config.preferred(self.topology, service) == target else "foreign"
-        self.command([f"{_TOOLS}/hb_takeover", which], node=target)
+        """Move ``service`` with ``hb_takeover``, to ``target`` or away from its current node.
+
+        All services with the same preferred node move too, because haresources cannot move less than that.
+        """
+        target = target or self._first_non_owner(service)
+        scope = "local" if config.preferred_node(self.topology, service) == target else "foreign"
+        self.command([f"{_TOOLS}/hb_takeover", scope], node=target)
         self._moved[service] = target
 
     def clear_moves(self, service: str) -> None:
-        """Nothing stays in force after a move."""
+        """Forget the move. It leaves nothing behind in the cluster."""
         self._moved.pop(service, None)
 
     def has_moves(self, service: str) -> bool:
-        """Whether the target of the last move now says that the service is its own."""
+        """Return whether the target of the last move reports that it holds the service."""
         target = self._moved.get(service)
         return target is not None and status.holds_service(
-            self._status(target), config.preferred(self.topology, service))
+            self._status(target), config.preferred_node(self.topology, service))
 
     def standby(self, node: str, on: bool) -> None:
-        """Lets ``node`` give away all that it has (``hb_standby``), or take back its own. Heartbeat does not remember
-        it: a node on standby takes over when the other dies."""
+        """Make ``node`` give up all services (``hb_standby``), or take back its own.
+
+        Heartbeat does not remember the standby: the node still takes over when its peer dies.
+        """
         if on:
             self.command([f"{_TOOLS}/hb_standby", "all"], node=node)
             self._on_standby.add(node)
@@ -102,10 +106,10 @@ class HeartbeatStack(SessionStack):
                 self.command([f"{_TOOLS}/hb_takeover", "local"], node=node)
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """All that there is of heartbeat is its one unit."""
+        """Start the heartbeat unit, which includes all its daemons."""
         self._sessions[node].run(["systemctl", "start", "heartbeat.service"], within=60)
 
     def cleanup(self) -> None:
-        """Heartbeat remembers no failures."""
+        """Forget moves and standbys. Heartbeat itself keeps no record of failures."""
         self._moved.clear()
         self._on_standby.clear()

@@ -1,4 +1,4 @@
-"""keepalived.conf and haproxy.cfg from a topology; see keepalived.conf(5)."""
+"""Generation of keepalived.conf and haproxy.cfg for a topology. See keepalived.conf(5)."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from fenceline.model.topology import Service, Topology, VirtualServer
 RUN = "/run/fenceline"
 NOTIFY = "/usr/lib/fenceline/notify-vrrp"
 LOGS = ("/var/log/keepalived.log",)
-#: keepalived starts it with the name of its FIFO, in which it writes `INSTANCE "NAME" STATE PRIORITY`, line after line
-#: (a notify script is a process per state: of two that follow at once the first may end last). Each state is
-#: renamed into place: never half written.
+#: keepalived starts this script with the path of its FIFO, and writes `INSTANCE "NAME" STATE PRIORITY` lines to the
+#: FIFO. A notify script would be one process per state change, and two quick changes could finish out of order. Each
+#: state file is renamed into place, so it is never half written.
 NOTIFY_SCRIPT = f"""\
 #!/bin/sh
 while read -r kind name state priority; do
@@ -21,25 +21,25 @@ while read -r kind name state priority; do
   echo "$state" > {RUN}/.vrrp-$name && mv {RUN}/.vrrp-$name {RUN}/vrrp-$name
 done < "$1"
 """
-#: In a track file: the instance goes into FAULT and gives its address away.
-GIVE_AWAY = -254
-_PRIORITY, _STEP = 200, 10
+#: This value in a track file puts the instance into FAULT, so it gives up its VIP.
+FAULT_WEIGHT = -254
+_TOP_PRIORITY, _PRIORITY_STEP = 200, 10
 
 
 def keepalived_conf(topology: Topology, node: str) -> str:
-    """keepalived.conf of ``node``."""
+    """Return the text of keepalived.conf for ``node``."""
     lines = ["global_defs {", f"    router_id {node}", "    vrrp_version 3", "    script_user root",
              "    enable_script_security", "    checker_log_all_failures true",
-             # a single burst may be lost with the switch's own start; it is repeated once, a second later
+             # The first burst may be lost while the switch starts, so repeat it a second later.
              "    vrrp_garp_master_delay 1",
              f"    vrrp_notify_fifo {RUN}/notify.fifo", f"    vrrp_notify_fifo_script {NOTIFY}",
-             *_passed(topology.stack.extra.global_defs), "}"]
+             *_extra_lines(topology.stack.extra.global_defs), "}"]
     for name, script in topology.stack.track_scripts.items():
         lines += [f"vrrp_script {name} {{", f'    script "{script.script}"', f"    interval {script.interval:g}",
                   f"    fall {script.fall}", f"    rise {script.rise}",
                   *([f"    weight {script.weight}"] if script.weight else []), "}"]
     for name, members in topology.stack.sync_groups.items():
-        # without the last word a member's track file and weights would be ignored
+        # Without sync_group_tracking_weight, the members' track files and weights would be ignored.
         lines += [f"vrrp_sync_group {name} {{", "    group {", *(f"        {member}" for member in members), "    }",
                   "    sync_group_tracking_weight", "}"]
     for number, (name, service) in enumerate(topology.services.items()):
@@ -51,20 +51,20 @@ def keepalived_conf(topology: Topology, node: str) -> str:
     return "\n".join([*lines, *topology.stack.extra.text.splitlines()]) + "\n"
 
 
-def _passed(words: Mapping[str, str], indent: int = 4) -> list[str]:
-    """Keywords that are passed through."""
-    return [f"{' ' * indent}{word} {value}".rstrip() for word, value in words.items()]
+def _extra_lines(keywords: Mapping[str, str], indent: int = 4) -> list[str]:
+    """Return the lines for keywords that are passed through."""
+    return [f"{' ' * indent}{keyword} {value}".rstrip() for keyword, value in keywords.items()]
 
 
 def priority(topology: Topology, service: str, node: str) -> int:
-    """The VRRP priority of ``node``: highest where the service prefers to be."""
+    """Return the VRRP priority of ``node``. The service's preferred node has the highest."""
     if node in topology.stack.priorities:
         return topology.stack.priorities[node]
-    return _PRIORITY - _STEP * topology.preferred_nodes(service).index(node)
+    return _TOP_PRIORITY - _PRIORITY_STEP * topology.preferred_nodes(service).index(node)
 
 
 def track_file(service: str) -> str:
-    """The file through which ``service`` is told to leave a node."""
+    """Return the path of the track file that moves ``service`` off a node."""
     return f"{RUN}/weight-{service}"
 
 
@@ -82,7 +82,7 @@ def _checks(topology: Topology, name: str, service: Service) -> list[str]:
 def _instance(topology: Topology, node: str, name: str, service: Service, router_id: int) -> list[str]:
     stack = topology.stack
     network = topology.networks_with(stack.adverts_on)[0]
-    card = device(topology, node, topology.networks_with("service")[0])
+    interface = device(topology, node, topology.networks_with("service")[0])
     lines = [f"vrrp_instance {name} {{", f"    state {stack.states.get(node, 'BACKUP')}",
              f"    interface {device(topology, node, network)}",
              f"    virtual_router_id {router_id}", f"    priority {priority(topology, name, node)}",
@@ -96,8 +96,8 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
         lines += [f"        {address(topology, peer, network)}" for peer in topology.cluster_nodes if peer != node]
         lines.append("    }")
     lines += ["    virtual_ipaddress {",
-              f"        {service.vip.address}/{service_subnet(topology).prefixlen} dev {card}", "    }"]
-    lines += ["    track_interface {", f"        {card}", "    }"]
+              f"        {service.vip.address}/{service_subnet(topology).prefixlen} dev {interface}", "    }"]
+    lines += ["    track_interface {", f"        {interface}", "    }"]
     lines += ["    track_file {", f"        weight-{name}", "    }"]
     scripts = [script for script, settings in stack.track_scripts.items()
                if not settings.services or name in settings.services]
@@ -107,30 +107,30 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
         scripts.append(f"check-{name}")
     if scripts:
         lines += ["    track_script {", *(f"        {script}" for script in scripts), "    }"]
-    passed = stack.extra.vrrp_instance | stack.extra.services.get(name, {})
-    return [*lines, *_passed(passed), "}"]
+    extra = stack.extra.vrrp_instance | stack.extra.services.get(name, {})
+    return [*lines, *_extra_lines(extra), "}"]
 
 
-def _virtual_server(topology: Topology, service: Service, part: VirtualServer) -> list[str]:
+def _virtual_server(topology: Topology, service: Service, virtual_server: VirtualServer) -> list[str]:
     network = topology.networks_with("service")[0]
-    lines = [f"virtual_server {service.vip.address} {part.port} {{", f"    delay_loop {part.interval:g}",
-             f"    lb_algo {part.algorithm}", f"    lb_kind {part.forwarding.upper()}", "    protocol TCP",
-             *_passed(topology.stack.extra.virtual_server)]
-    for name in part.real_servers:
-        lines += [f"    real_server {address(topology, name, network)} {part.port} {{"]
-        lines += _passed({"weight": "1"} | topology.stack.extra.real_server, 8)
-        if part.check == "http":
+    lines = [f"virtual_server {service.vip.address} {virtual_server.port} {{", f"    delay_loop {virtual_server.interval:g}",
+             f"    lb_algo {virtual_server.algorithm}", f"    lb_kind {virtual_server.forwarding.upper()}", "    protocol TCP",
+             *_extra_lines(topology.stack.extra.virtual_server)]
+    for name in virtual_server.real_servers:
+        lines += [f"    real_server {address(topology, name, network)} {virtual_server.port} {{"]
+        lines += _extra_lines({"weight": "1"} | topology.stack.extra.real_server, 8)
+        if virtual_server.check == "http":
             lines += ["        HTTP_GET {", "            url {", "                path /",
                       "                status_code 200", "            }"]
         else:
             lines.append("        TCP_CHECK {")
-        lines += [f"            connect_timeout {part.timeout:g}", f"            retry {part.retries}",
+        lines += [f"            connect_timeout {virtual_server.timeout:g}", f"            retry {virtual_server.retries}",
                   "            delay_before_retry 1", "        }", "    }"]
     return [*lines, "}"]
 
 
 def haproxy_cfg(topology: Topology, name: str, service: Service) -> str:
-    """haproxy.cfg: it runs on every director, and answers where the address is."""
+    """Return the text of haproxy.cfg. HAProxy runs on every director, and serves on the one that has the VIP."""
     network = topology.networks_with("service")[0]
     interval = round(service.daemon.monitor * 1000)
     servers = "".join(f"    server {server} {address(topology, server, network)}:80 check inter {interval} "

@@ -1,4 +1,4 @@
-"""keepalived, as a topology says it and the rest of the house knows it."""
+"""The topology settings and the model of the keepalived stack."""
 
 from __future__ import annotations
 
@@ -18,31 +18,29 @@ if TYPE_CHECKING:
 
 
 class TrackScript(Strict):
-    """A check of the administrator's own: where it fails, the director gives its addresses away, or is worth less."""
+    """A custom vrrp_script. When it fails, the director gives up its VIPs or its priority drops."""
 
-    script: str = Field(description="a command line; its exit status 0 is good")
+    script: str = Field(description="a command line; exit status 0 means success")
     interval: Duration = Field(1.0, ge=1.0)
-    fall: int = Field(1, ge=1, description="failures in a row that count")
-    rise: int = Field(1, ge=1, description="successes in a row that count")
-    weight: int = Field(0, ge=-253, le=253, description="added to the priority: below 0 where it fails, above 0 where "
-                                                        "it succeeds; 0: who fails is out")
-    services: tuple[Name, ...] = Field((), description="whose addresses depend on it; empty: all")
+    fall: int = Field(1, ge=1, description="consecutive failures after which the check counts as failed")
+    rise: int = Field(1, ge=1, description="consecutive successes after which the check counts as good")
+    weight: int = Field(0, ge=-253, le=253, description="added to the priority: a negative weight on failure, a positive weight on success; 0: a failure puts the instance into FAULT")
+    services: tuple[Name, ...] = Field((), description="the services that track the script; empty: all")
 
 
 class Extra(Strict):
-    """What keepalived.conf can say beside the fields that there are: a keyword and its value, passed through as it is;
-    a keyword without a value has ""."""
+    """Additional keepalived.conf keywords, passed through unchanged. A keyword without a value has the value ""."""
 
     global_defs: Options = Field(default_factory=dict)
-    vrrp_instance: Options = Field(default_factory=dict, description="of every service")
-    services: dict[Name, Options] = Field(default_factory=dict, description="vrrp_instance of one service")
+    vrrp_instance: Options = Field(default_factory=dict, description="for the instances of all services")
+    services: dict[Name, Options] = Field(default_factory=dict, description="for the vrrp_instance of one service")
     virtual_server: Options = Field(default_factory=dict)
     real_server: Options = Field(default_factory=dict)
-    text: str = Field("", description="whole blocks, at the end of the file")
+    text: str = Field("", description="complete blocks, appended to the file")
 
 
 class Keepalived(StackModel):
-    """keepalived: one VRRP instance per service; priorities and preemption follow the service's failover domain."""
+    """keepalived with one VRRP instance per service. Priorities and preemption follow the service's failover domain."""
 
     abilities: ClassVar[frozenset[str]] = frozenset({"move"})
     moves_addresses_only: ClassVar[bool] = True
@@ -56,34 +54,30 @@ class Keepalived(StackModel):
     log_file: ClassVar[str] = "/var/log/keepalived.log"
 
     kind: Literal["keepalived"]
-    advert_interval: Duration = Field(0.2, ge=0.01, description="time between two adverts; three without one, and "
-                                                                "the backup takes over")
+    advert_interval: Duration = Field(0.2, ge=0.01, description="time between two adverts; the backup takes over after three missed adverts")
     transport: Literal["unicast", "multicast"] = "unicast"
     adverts_on: Literal["heartbeat", "service"] = Field("heartbeat", description="the network that carries the adverts")
     check_interval: Duration = Field(1.0, ge=1.0, description="interval of the check of a proxy that runs on the "
                                                               "directors themselves")
-    check: Literal["script", "process"] = Field("script", description="how such a proxy is watched: every "
-                                                                      "check_interval, or by the kernel's word that "
-                                                                      "its process ended")
-    check_weight: int = Field(0, ge=-253, le=253, description="of the check of such a proxy, as a track script has it; "
-                                                              "0: a director whose proxy died is out")
-    preempt_delay: Duration = Field(0.0, le=1000, description="how long a director that is preferred waits before it "
-                                                              "takes the address back, where its domain has failback")
+    check: Literal["script", "process"] = Field("script", description="how such a proxy is checked: by a script every check_interval, or by the kernel's process events")
+    check_weight: int = Field(0, ge=-253, le=253, description="weight of the check of such a proxy, as for a track script; 0: a director whose proxy died goes into FAULT")
+    preempt_delay: Duration = Field(0.0, le=1000, description="how long a preferred director waits before it takes the VIP back, if the domain has failback")
     track_scripts: dict[Name, TrackScript] = Field(default_factory=dict)
     sync_groups: dict[Name, tuple[Name, ...]] = Field(
-        default_factory=dict, description="services that move together: one that fails takes the others along")
+        default_factory=dict, description="services that move together: if one fails, all of them move")
     priorities: dict[Name, int] = Field(
-        default_factory=dict, description="VRRP priority by director, for all services; absent: by the domain, 200, "
-                                          "190, ...")
+        default_factory=dict, description="VRRP priority of each director, for all services; absent: 200, 190, ... in the order of the domain")
     states: dict[Name, Literal["MASTER", "BACKUP"]] = Field(
-        default_factory=dict, description="what a director begins as, for all services; absent: BACKUP")
+        default_factory=dict, description="initial state of each director, for all services; absent: BACKUP")
     extra: Extra = Extra()
     router_id_first: int = Field(51, ge=1, le=200, description="virtual router id of the first service")
 
     @property
     def handover_s(self) -> float:
-        """How long (s) both may have an address that is preempted: the one that takes it announces itself by an advert,
-        and the other lets go when it hears that (RFC 9568, 6.4.3)."""
+        """How long both directors may have a VIP during preemption, in seconds.
+
+        The new master sends an advert, and the old one releases the VIP when it receives it (RFC 9568, 6.4.3).
+        """
         return self.advert_interval
 
     @property
@@ -92,7 +86,7 @@ class Keepalived(StackModel):
 
     @property
     def quorum(self) -> Quorum:
-        """None: who hears no better one is master."""
+        """VRRP has no quorum: a director becomes master when it hears no higher priority."""
         return NO_QUORUM
 
     @property
@@ -112,18 +106,18 @@ class Keepalived(StackModel):
         return topology.networks_with(self.adverts_on)[:1]
 
     def daemons(self, topology: Topology) -> dict[str, str]:
-        there = {service.daemon.name for service in topology.services.values() if service.daemon}
+        applications = {service.daemon.name for service in topology.services.values() if service.daemon}
         return {name: process for name, process in self.known_daemons.items()
-                if name not in self.serving_daemons or name in there}
+                if name not in self.serving_daemons or name in applications}
 
     def clears_failures(self, topology: Topology, service: str) -> bool:
-        return True  # a check that succeeds again is all that it takes
+        return True  # a failure ends as soon as the check succeeds again
 
     def moved_with(self, topology: Topology, service: str) -> tuple[str, ...]:
         return tuple(other for group in self.sync_groups.values() if service in group for other in group)
 
     def problems(self, topology: Topology) -> list[str]:
-        from fenceline.stacks.keepalived.rules import problems
+        from fenceline.stacks.keepalived.validation import problems
         return problems(topology)
 
     def make(self, topology: Topology, sessions: Mapping[str, Any], bmc_password: str,

@@ -1,4 +1,4 @@
-"""keepalived behind the stack protocol: directors with VRRP addresses, IPVS or HAProxy, and real servers."""
+"""The ``Stack`` implementation for keepalived: directors with VRRP and IPVS or HAProxy, in front of real servers."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from fenceline.stacks.state import ClusterState
 _PROXY_FILE = "/etc/haproxy/fenceline-{service}.cfg"
 
 
-def _proxy(service: str) -> str:
-    """The command that starts the proxy of ``service``."""
+def _proxy_command(service: str) -> str:
+    """Return the command that starts the HAProxy of ``service``."""
     return f"haproxy -D -f {_PROXY_FILE.format(service=service)} -p {config.RUN}/haproxy-{service}.pid"
 
 
 class KeepalivedStack(SessionStack):
-    """Configures, watches and commands the directors of ``topology`` through ``sessions`` (one per node)."""
+    """Configures, queries and controls keepalived directors over SSH."""
 
     name = "keepalived"
     logs = config.LOGS
@@ -32,10 +32,10 @@ class KeepalivedStack(SessionStack):
         self._moved: dict[str, str] = {}
 
     def seed_member(self, node: str, seed: Seed) -> None:
-        """Makes the node of ``seed`` a director that starts keepalived, and its proxies, at every boot."""
+        """Add to ``seed`` what makes ``node`` a director that starts keepalived and its proxies at every boot."""
         topology = self.topology
         seed.add("/etc/keepalived/keepalived.conf", config.keepalived_conf(topology, node))
-        # Debian builds it without --log-file
+        # Debian builds keepalived without --log-file.
         seed.add("/etc/default/keepalived", 'DAEMON_ARGS="--log-console --no-syslog --log-detail"\n')
         seed.add("/etc/systemd/system/keepalived.service.d/fenceline.conf",
                  f"[Service]\nStandardOutput=append:{config.LOGS[0]}\nStandardError=inherit\n")
@@ -44,7 +44,7 @@ class KeepalivedStack(SessionStack):
                        "modprobe -a ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_dh"]
         if any(service.virtual_server and service.virtual_server.forwarding == "nat"
                for service in topology.services.values()):
-            # an answer comes in and goes out by the same card: the real server is not to be told a shorter way
+            # Replies enter and leave by the same interface. Do not redirect the real server to a shorter route.
             seed.setup += ["echo 1 > /proc/sys/net/ipv4/ip_forward",
                            "for c in /proc/sys/net/ipv4/conf/*; do echo 0 > $c/send_redirects; done"]
         seed.setup += [f"echo 0 > {config.track_file(name)}" for name in topology.services]
@@ -52,72 +52,70 @@ class KeepalivedStack(SessionStack):
             if service.daemon and service.daemon.name in topology.stack.serving_daemons:
                 # one instance per service, each with its own file
                 seed.add(_PROXY_FILE.format(service=name), config.haproxy_cfg(topology, name, service))
-                seed.late.append(_proxy(name))
+                seed.late.append(_proxy_command(name))
         if topology.stack.start == "boot":
             seed.late.append("systemctl start keepalived.service")
 
     def seed_helper(self, node: str, seed: Seed) -> None:
-        """Real servers are the same behind any director: the base seed makes them."""
+        """Do nothing: the base seed sets up real servers, which are the same behind any director."""
 
     def members_seen_by(self, node: str) -> frozenset[str]:
-        """Only itself: VRRP knows no members."""
+        """Return only ``node`` itself, because VRRP has no membership."""
         return frozenset({node})
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
-        """The directors as they tell it, ``node`` or the first that answers first.
+        """Return the state of all directors, as seen by ``node`` or by the first director that answers.
 
         Raises:
-            ClusterError: none answers.
+            ClusterError: If no director answers.
         """
-        told, seer = self._ask_members(lambda name: self._status(name, within * self._slowdown), node,
-                                       "no director tells its state")
-        return status.cluster_state(self.topology, told, seer)
+        statuses, seen_by = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
+                                       "no director reports its state")
+        return status.cluster_state(self.topology, statuses, seen_by)
 
     def _status(self, node: str, within: float = 10.0) -> status.DirectorStatus:
         return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out)
 
     def move(self, service: str, target: str | None) -> None:
-        """Makes every other director (or the one that has it) give the address away, by its track file: it says so
-        in an advert, and the next in priority takes over at once."""
-        target = target or self._away_from_owner(service)
+        """Move the VIP by putting all directors except the target into FAULT through their track files.
+
+        The current master announces that in an advert, so the target takes over at once.
+        """
+        target = target or self._first_non_owner(service)
         for node in self.topology.cluster_nodes:
             if self._is_reachable(node):
-                # the target may have been made to give it away before
-                self._weigh(node, service, 0 if node == target else config.GIVE_AWAY)
+                # An earlier move may have put the target into FAULT.
+                self._set_weight(node, service, 0 if node == target else config.FAULT_WEIGHT)
         self._moved[service] = target
 
-    def _weigh(self, node: str, service: str, weight: int) -> None:
+    def _set_weight(self, node: str, service: str, weight: int) -> None:
         self._sessions[node].run(f"echo {weight} > {config.track_file(service)}", within=10)
 
     def clear_moves(self, service: str) -> None:
-        """Makes every director a candidate again."""
+        """Make every director eligible again."""
         for node in self.topology.cluster_nodes:
             if self._is_reachable(node):
-                self._weigh(node, service, 0)
+                self._set_weight(node, service, 0)
         self._moved.pop(service, None)
 
     def has_moves(self, service: str) -> bool:
-        """Whether the director that was chosen now says that it is the master."""
+        """Return whether the target of the last move reports that it is the master."""
         target = self._moved.get(service)
         return target is not None and self._status(target).vrrp.get(service) == "MASTER"
 
     def standby(self, node: str, on: bool) -> None:
-        """Not offered.
-
-        Raises:
-            ClusterError: always.
-        """
+        """Raise ``ClusterError``: keepalived has no standby mode."""
         raise ClusterError("the keepalived stack offers no standby")
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """keepalived is a unit; a proxy is started as at the boot."""
+        """Start the keepalived unit, or start a proxy with the same command as at boot."""
         if daemon == "keepalived":
             self._sessions[node].run(["systemctl", "start", "keepalived.service"], within=60)
             return
         for name, service in self.topology.services.items():
             if service.daemon and service.daemon.name == daemon:
                 pid = f"$(cat {config.RUN}/{daemon}-{name}.pid)"
-                self._sessions[node].run(f"[ -d /proc/{pid} ] || {_proxy(name)}", within=60)
+                self._sessions[node].run(f"[ -d /proc/{pid} ] || {_proxy_command(name)}", within=60)
 
     def cleanup(self) -> None:
-        """keepalived remembers nothing."""
+        """Do nothing: keepalived keeps no record of failures."""

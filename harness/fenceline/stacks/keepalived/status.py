@@ -1,4 +1,4 @@
-"""What a director says about itself: a command, and a pure parser, tested on recorded output."""
+"""The command that queries a keepalived director, and the parser of its output."""
 
 from __future__ import annotations
 
@@ -9,19 +9,24 @@ from fenceline.core.errors import UnreadableOutput
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 from fenceline.stacks.keepalived.config import LOGS, RUN
-from fenceline.stacks.sections import ADDRESSES, SOCKETS, addresses, listening_ports, split
+from fenceline.stacks.status_sections import ADDRESSES_COMMAND, SOCKETS_COMMAND, parse_addresses, listening_ports, split_sections
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 COMMAND = ("pgrep -x keepalived >/dev/null && echo running || echo stopped; "
            f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; cd {RUN} && "
            "for f in vrrp-*; do [ -e $f ] && echo vrrp ${f#vrrp-} $(cat $f); done; "
-           f"{ADDRESSES}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS}")
+           f"{ADDRESSES_COMMAND}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS_COMMAND}")
 
 
 @dataclass(frozen=True, slots=True)
 class DirectorStatus:
-    """What one director told. ``vrrp``: state of each instance; ``real_servers``: of each virtual server
-    (``address:port``), those that get connections. ``tracks``: whether its kernel tells it of processes."""
+    """The status that one director reports.
+
+    Attributes:
+        vrrp: {instance: its VRRP state}.
+        real_servers: {virtual server: the real servers that get connections}, each as ``address:port``.
+        tracks: Whether the kernel sends process events to keepalived.
+    """
 
     node: str
     running: bool
@@ -33,69 +38,69 @@ class DirectorStatus:
 
 
 def parse(node: str, text: str) -> DirectorStatus:
-    """What ``COMMAND`` printed on ``node``.
+    """Parse the output of ``COMMAND`` on ``node``.
 
     Raises:
-        Unreadable: it isn't that.
+        UnreadableOutput: If ``text`` is not such output.
     """
-    words, sections = split(text)
-    if not words or words[0] not in (["running"], ["stopped"]) or set(sections) != {"addresses", "ipvs", "sockets"}:
+    head, sections = split_sections(text)
+    if not head or head[0] not in (["running"], ["stopped"]) or set(sections) != {"addresses", "ipvs", "sockets"}:
         raise UnreadableOutput(f"{node}: no status of keepalived", text[:500])
     return DirectorStatus(
-        node, words[0] == ["running"], {line[1]: line[2] for line in words[1:] if len(line) == 3},
-        addresses(sections["addresses"]),
+        node, head[0] == ["running"], {line[1]: line[2] for line in head[1:] if len(line) == 3},
+        parse_addresses(sections["addresses"]),
         parse_ipvs("\n".join(sections["ipvs"])),
         listening_ports(sections["sockets"]),
-        ["untracked"] not in words)
+        ["untracked"] not in head)
 
 
 def parse_ipvs(text: str) -> dict[str, frozenset[str]]:
-    """{virtual server: its real servers with a weight above 0}, each as ``address:port``, of /proc/net/ip_vs."""
-    found: dict[str, set[str]] = {}
+    """Parse /proc/net/ip_vs into {virtual server: its real servers with a weight above 0}, each as ``address:port``."""
+    pools: dict[str, set[str]] = {}
     current: set[str] | None = None
     for line in text.splitlines():
         fields = line.split()
         if len(fields) >= 3 and fields[0] == "TCP":
-            current = found.setdefault(_endpoint(fields[1]), set())
+            current = pools.setdefault(_endpoint(fields[1]), set())
         elif len(fields) >= 4 and fields[0] == "->" and current is not None and ":" in fields[1] \
                 and fields[1] != "RemoteAddress:Port" and fields[3] != "0":
             current.add(_endpoint(fields[1]))
-    return {server: frozenset(real) for server, real in found.items()}
+    return {server: frozenset(real) for server, real in pools.items()}
 
 
 def _endpoint(text: str) -> str:
-    """``C0A83CC8:0050`` as ``192.168.60.200:80``."""
+    """Convert ``C0A83CC8:0050`` to ``192.168.60.200:80``."""
     host, port = text.split(":")
     return f"{'.'.join(str(byte) for byte in bytes.fromhex(host))}:{int(port, 16)}"
 
 
-def cluster_state(topology: Topology, told: Mapping[str, DirectorStatus], seen_by: str) -> ClusterState:
-    """The state of the directors that ``told`` something. VRRP has no members: online is who runs keepalived."""
-    members = tuple(MemberState(name, name in told and told[name].running) for name in topology.cluster_nodes)
+def cluster_state(topology: Topology, statuses: Mapping[str, DirectorStatus], seen_by: str) -> ClusterState:
+    """Combine the directors' ``statuses`` into a cluster state. A director is online if keepalived runs on it."""
+    members = tuple(MemberState(name, name in statuses and statuses[name].running) for name in topology.cluster_nodes)
     resources, failures = [], []
     network = topology.networks_with("service")[0]
     if topology.stack.check == "process":
-        failures += [f"the kernel of {node} tells keepalived of no process' end: say check: script"
-                     for node, one in told.items() if not one.tracks]
+        failures += [f"the kernel of {node} sends no process events to keepalived: set check: script"
+                     for node, status in statuses.items() if not status.tracks]
     for name, service in topology.services.items():
         vip = str(service.vip.address)
-        masters = tuple(node for node, one in told.items() if one.running and one.vrrp.get(name) == "MASTER")
-        holders = tuple(node for node, one in told.items() if vip in one.addresses)
-        failures += [f"{name} is in the state {one.vrrp.get(name, 'unknown')} on {node}" for node, one in told.items()
-                     if one.vrrp.get(name) not in ("MASTER", "BACKUP")]
-        found = {"vrrp": ("VRRP", masters), "vip": ("address", holders)}
+        masters = tuple(node for node, status in statuses.items() if status.running and status.vrrp.get(name) == "MASTER")
+        holders = tuple(node for node, status in statuses.items() if vip in status.addresses)
+        failures += [f"{name} is in the state {status.vrrp.get(name, 'unknown')} on {node}" for node, status in statuses.items()
+                     if status.vrrp.get(name) not in ("MASTER", "BACKUP")]
+        locations = {"vrrp": ("VRRP", masters), "vip": ("address", holders)}
         if service.virtual_server:
             port = service.virtual_server.port
-            wanted = {f"{address(topology, real, network)}:{port}": real for real in service.real_servers}
-            found["virtual-server"] = ("IPVS", tuple(
-                node for node in holders if told[node].real_servers.get(f"{vip}:{port}")))
-            failures += [f"{node} does not count on {real} for {name}" for node, one in told.items()
-                         for endpoint, real in wanted.items()
-                         if endpoint not in one.real_servers.get(f"{vip}:{port}", ())]
+            endpoints = {f"{address(topology, real, network)}:{port}": real for real in service.real_servers}
+            locations["virtual-server"] = ("IPVS", tuple(
+                node for node in holders if statuses[node].real_servers.get(f"{vip}:{port}")))
+            failures += [f"{node} does not have {real} in the pool of {name}" for node, status in statuses.items()
+                         for endpoint, real in endpoints.items()
+                         if endpoint not in status.real_servers.get(f"{vip}:{port}", ())]
         if service.daemon:
-            # it runs on every director; that of the one with the address is the service's
-            found["daemon"] = (service.daemon.name, tuple(
-                node for node in holders if service.daemon.port in told[node].ports))
+            # The proxy runs on every director. The instance on the VIP's holder is the service.
+            locations["daemon"] = (service.daemon.name, tuple(
+                node for node in holders if service.daemon.port in statuses[node].ports))
         resources += [ResourceState(f"{name}-{kind}", agent, "Started" if nodes else "Stopped", nodes, bool(nodes),
-                                    False, True, name) for kind, (agent, nodes) in found.items()]
-    return ClusterState(seen_by, told[seen_by].running, None, members, tuple(resources), tuple(failures))
+                                    False, True, name) for kind, (agent, nodes) in locations.items()]
+    return ClusterState(seen_by, statuses[seen_by].running, None, members, tuple(resources), tuple(failures))

@@ -1,6 +1,7 @@
-"""The CIB of a topology, as XML put in place before Pacemaker starts: one file instead of ten slow shell calls.
+"""Generation of the CIB for a topology.
 
-Names: a resource of a group is called ``<service>-<kind>``, the fencing device of a node ``fence-<node>``.
+The CIB is installed as a file before Pacemaker starts, which is much faster than running configuration commands. A
+resource in a group is named ``<service>-<kind>``, and the fence device of a node ``fence-<node>``.
 """
 
 from __future__ import annotations
@@ -23,38 +24,38 @@ from fenceline.stacks.pacemaker.corosync import node_id
 from fenceline.stacks.pacemaker.elements import (
     add_clone,
     add_managed,
-    attributes,
+    add_attributes,
     clone_of,
-    location,
-    operation,
-    pass_through,
+    add_location,
+    add_operation,
+    override_operations,
     resource_of,
 )
 from fenceline.stacks.pacemaker.fencing import add_devices, add_levels
 from fenceline.stacks.pacemaker.ping import add_ping
-from fenceline.stacks.pacemaker.placement import before_migration, bonds, on_fail, recovery_meta
+from fenceline.stacks.pacemaker.placement import migration_orders, service_constraints, on_fail, recovery_meta
 from fenceline.stacks.pacemaker.remote import add_connections
 from fenceline.storage.mounting import mount_of
 
 SCHEMA = "pacemaker-3.9"
-PREPARE_TIMEOUT = 120.0  # s that the making of a daemon's files on a new disk may take, once in its life
-_PREFERENCE = 100  # points between one node of an ordered domain and the next
-_STICKY = 100_000  # outweighs any preference of a domain of 16 nodes
+PREPARE_TIMEOUT = 120.0  # seconds for the one-time creation of an application's files on a new disk
+_PREFERENCE_STEP = 100  # score difference between consecutive nodes of an ordered domain
+_NO_FAILBACK_STICKINESS = 100_000  # outweighs every preference in a domain of 16 nodes
 
 
-def resource_name(service: str, part: Resource, group: tuple[Resource, ...] = ()) -> str:
-    """The id of a part of ``group``: those of one kind after the first are numbered."""
-    alike = [one for one in group if one.kind == part.kind]
-    place = next((place for place, one in enumerate(alike, 1) if one is part), 1)
-    return f"{service}-{part.kind}" + (f"-{place}" if place > 1 else "")
+def resource_name(service: str, resource: Resource, group: tuple[Resource, ...] = ()) -> str:
+    """Return the CIB id of a resource in ``group``. The second and later resources of a kind get a number."""
+    same_kind = [member for member in group if member.kind == resource.kind]
+    position = next((position for position, member in enumerate(same_kind, 1) if member is resource), 1)
+    return f"{service}-{resource.kind}" + (f"-{position}" if position > 1 else "")
 
 
 def cib_xml(topology: Topology, bmc_password: str) -> str:
-    """The whole document."""
+    """Return the complete CIB document for ``topology``."""
     cib = ET.Element("cib", cib_header(SCHEMA))
     configuration = ET.SubElement(cib, "configuration")
     config = ET.SubElement(configuration, "crm_config")
-    attributes(config, "cluster_property_set", "cib-bootstrap-options", cluster_properties(topology))
+    add_attributes(config, "cluster_property_set", "cib-bootstrap-options", cluster_properties(topology))
     nodes = ET.SubElement(configuration, "nodes")
     for node in topology.cluster_nodes:
         ET.SubElement(nodes, "node", {"id": str(node_id(topology, node)), "uname": node})
@@ -63,31 +64,31 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
     add_connections(resources, topology)
     add_devices(resources, constraints, topology, bmc_password)
     for kind in storage_kinds_in(topology):
-        for one in kind.promotables(topology):
-            _promotable(resources, topology, one)
+        for promotable in kind.promotables(topology):
+            _add_promotable(resources, topology, promotable)
     if topology.cluster_mountpoints:
         dlm.add_lock_manager(resources, topology)
     for name, service in topology.services.items():
         if service.active == "all":
-            _group(add_clone(resources, name), topology, name, service)
+            _add_group(add_clone(resources, name), topology, name, service)
         else:
-            _group(resources, topology, name, service)
-            _domain(constraints, topology, name, service)
-        _where_promoted(constraints, topology, name)
+            _add_group(resources, topology, name, service)
+            _add_domain_constraints(constraints, topology, name, service)
+        _add_promotion_constraints(constraints, topology, name)
         if service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints:
             dlm.add_constraints(constraints, resource_of(topology, name))
-        constraints.extend(bonds(topology, name))
+        constraints.extend(service_constraints(topology, name))
         if is_virtual_machine(service):
-            constraints.extend(before_migration(topology, name, resource_name(name, service.daemon, service.group)))
+            constraints.extend(migration_orders(topology, name, resource_name(name, service.daemon, service.group)))
     add_ping(resources, constraints, topology)
     add_levels(configuration, topology)
     defaults = ET.SubElement(configuration, "rsc_defaults")
     meta = {"resource-stickiness": str(topology.stack.resource_stickiness)}
     if topology.stack.migration_threshold:
         meta["migration-threshold"] = str(topology.stack.migration_threshold)
-    attributes(defaults, "meta_attributes", "rsc-options", meta | topology.stack.resource_defaults)
+    add_attributes(defaults, "meta_attributes", "rsc-options", meta | topology.stack.resource_defaults)
     if topology.stack.operation_defaults:
-        attributes(ET.SubElement(configuration, "op_defaults"), "meta_attributes", "op-options",
+        add_attributes(ET.SubElement(configuration, "op_defaults"), "meta_attributes", "op-options",
                    topology.stack.operation_defaults)
     ET.SubElement(cib, "status")
     ET.indent(cib)
@@ -95,9 +96,9 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
 
 
 def cluster_properties(topology: Topology) -> dict[str, str]:
-    """The properties of the cluster as a whole."""
+    """Return the cluster properties (cib-bootstrap-options) for ``topology``."""
     stack, fencing = topology.stack, topology.fencing
-    # without a disk a lost node is taken to be dead after so long: its watchdog fired, or nothing can
+    # With diskless SBD, a lost node counts as fenced after this time, because its watchdog must have fired.
     watchdog = {"stonith-watchdog-timeout": format_duration(fencing.sbd.message_wait)} if (
         fencing.method == "sbd" and not fencing.sbd.luns) else {}
     priority = {"priority-fencing-delay": format_duration(fencing.priority_delay)} if fencing.priority_delay else {}
@@ -117,121 +118,121 @@ def cluster_properties(topology: Topology) -> dict[str, str]:
     }
 
 
-def _promotable(resources: ET.Element, topology: Topology, one: Promotable) -> None:
-    """A promotable clone for the disk that ``one`` is about."""
-    identity = clone_of(one.managed.name)
+def _add_promotable(resources: ET.Element, topology: Topology, promotable: Promotable) -> None:
+    """Add a promotable clone for a replicated disk."""
+    identity = clone_of(promotable.managed.name)
     clone = ET.SubElement(resources, "clone", {"id": identity})
-    attributes(clone, "meta_attributes", f"{identity}-meta", {
+    add_attributes(clone, "meta_attributes", f"{identity}-meta", {
         "promotable": "true", "notify": "true", "interleave": "true", "clone-max": str(len(topology.cluster_nodes)),
-        "clone-node-max": "1", "promoted-max": str(one.promoted_max), "promoted-node-max": "1"})
-    add_managed(clone, one.managed)
+        "clone-node-max": "1", "promoted-max": str(promotable.promoted_max), "promoted-node-max": "1"})
+    add_managed(clone, promotable.managed)
 
 
 def _disks_of(topology: Topology, service: str) -> list[tuple[StorageKind, str]]:
-    """What the file systems of ``service`` are on: a kind of storage, and a disk of it, for each."""
-    return [(kind, part.disks[kind.disk_field]) for part in topology.services[service].group
-            if isinstance(part, Filesystem) for kind in storage_kinds_in(topology) if kind.disk_field in part.disks]
+    """Return (storage kind, disk name) for each file system of ``service``."""
+    return [(kind, resource.disks[kind.disk_field]) for resource in topology.services[service].group
+            if isinstance(resource, Filesystem) for kind in storage_kinds_in(topology) if kind.disk_field in resource.disks]
 
 
-def _where_promoted(constraints: ET.Element, topology: Topology, service: str) -> None:
-    """The group runs where all that it is on has been promoted, and after that."""
-    which = resource_of(topology, service)
-    for one in (one for kind, disk in _disks_of(topology, service) for one in kind.promotables(topology)
-                if one.disk == disk):
-        clone = clone_of(one.managed.name)
+def _add_promotion_constraints(constraints: ET.Element, topology: Topology, service: str) -> None:
+    """Colocate ``service`` with the promoted instances of its disks, and start it after the promotion."""
+    resource_id = resource_of(topology, service)
+    for promotable in (promotable for kind, disk in _disks_of(topology, service) for promotable in kind.promotables(topology)
+                if promotable.disk == disk):
+        clone = clone_of(promotable.managed.name)
         ET.SubElement(constraints, "rsc_colocation", {
-            "id": f"{service}-with-{one.disk}", "rsc": which, "with-rsc": clone, "with-rsc-role": "Promoted",
+            "id": f"{service}-with-{promotable.disk}", "rsc": resource_id, "with-rsc": clone, "with-rsc-role": "Promoted",
             "score": "INFINITY"})
         ET.SubElement(constraints, "rsc_order", {
-            "id": f"{service}-after-{one.disk}", "first": clone, "then": which, "first-action": "promote",
+            "id": f"{service}-after-{promotable.disk}", "first": clone, "then": resource_id, "first-action": "promote",
             "then-action": "start", "kind": "Mandatory"})
 
 
-def _group(resources: ET.Element, topology: Topology, name: str, service: Service) -> None:
+def _add_group(resources: ET.Element, topology: Topology, name: str, service: Service) -> None:
     group = ET.SubElement(resources, "group", {"id": name})
     mistakes = service.mistakes
-    goes_back = "not-sticky" in mistakes or (service.domain.failback and "sticky" not in mistakes)
-    meta = {"resource-stickiness": "0" if goes_back else str(_STICKY)}
+    fails_back = "not-sticky" in mistakes or (service.domain.failback and "sticky" not in mistakes)
+    meta = {"resource-stickiness": "0" if fails_back else str(_NO_FAILBACK_STICKINESS)}
     if "not-together" in mistakes:
         meta["collocated"] = "false"
-    attributes(group, "meta_attributes", f"{name}-meta", meta | recovery_meta(service.recovery) | service.meta)
+    add_attributes(group, "meta_attributes", f"{name}-meta", meta | recovery_meta(service.recovery) | service.meta)
     for kind, disk in _disks_of(topology, name):
         activation = kind.activation(topology, disk)
         if activation is not None:
             add_managed(group, activation, f"{name}-{activation.name}")
-    for part in sorted(service.group, key=lambda part: "vip-first" in mistakes and part.kind != "vip"):
-        if part.kind != "vip" or not is_virtual_machine(service):  # a machine has its address itself
-            _primitive(group, topology, name, service, part)
+    for resource in sorted(service.group, key=lambda resource: "vip-first" in mistakes and resource.kind != "vip"):
+        if resource.kind != "vip" or not is_virtual_machine(service):  # a virtual machine configures its own address
+            _add_group_member(group, topology, name, service, resource)
 
 
-def _primitive(group: ET.Element, topology: Topology, name: str, service: Service, part: Resource) -> None:
-    identity = resource_name(name, part, service.group)
-    if isinstance(part, AgentResource) and part.prepare is not None:
-        told = declared.prepare_parameters(name, service, part)
-        before = _add(group, f"{identity}-prepare", declared.PREPARE_AGENT, told, 10)
-        pass_through(before, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT:g}s"}})
-    has_agent = isinstance(part, (Daemon, AgentResource))
-    agent = part.agent if has_agent else _AGENT[type(part)]
-    depth = part.monitor_depth if isinstance(part, Filesystem) else 0
-    # an init script and a unit have no parameters
-    told = _parameters(topology, name, part) if agent.startswith("ocf:") else {}
-    operations = _add(group, identity, agent, told | part.extra.parameters, part.monitor, depth, part.extra.meta)
-    # a cluster file system that a node lost can be neither unmounted nor mounted again without a reboot
-    is_shared = isinstance(part, Filesystem) and part.mountpoint in topology.cluster_mountpoints
-    for one in operations:
-        one.attrib.update(on_fail(service.recovery, one.get("name")))
-        if is_shared and one.get("name") == "monitor":
-            one.set("on-fail", "fence")
-    pass_through(operations, identity, part.extra.operations)
+def _add_group_member(group: ET.Element, topology: Topology, name: str, service: Service, resource: Resource) -> None:
+    identity = resource_name(name, resource, service.group)
+    if isinstance(resource, AgentResource) and resource.prepare is not None:
+        parameters = declared.prepare_parameters(name, service, resource)
+        prepare_operations = _add_primitive(group, f"{identity}-prepare", declared.PREPARE_AGENT, parameters, 10)
+        override_operations(prepare_operations, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT:g}s"}})
+    has_agent = isinstance(resource, (Daemon, AgentResource))
+    agent = resource.agent if has_agent else _AGENT_BY_TYPE[type(resource)]
+    depth = resource.monitor_depth if isinstance(resource, Filesystem) else 0
+    # Init scripts and systemd units have no parameters.
+    parameters = _parameters(topology, name, resource) if agent.startswith("ocf:") else {}
+    operations = _add_primitive(group, identity, agent, parameters | resource.extra.parameters, resource.monitor, depth, resource.extra.meta)
+    # A node that lost a cluster file system can neither unmount nor remount it without a reboot.
+    is_shared = isinstance(resource, Filesystem) and resource.mountpoint in topology.cluster_mountpoints
+    for op in operations:
+        op.attrib.update(on_fail(service.recovery, op.get("name")))
+        if is_shared and op.get("name") == "monitor":
+            op.set("on-fail", "fence")
+    override_operations(operations, identity, resource.extra.operations)
 
 
-def _add(group: ET.Element, identity: str, agent: str, parameters: dict[str, str], monitor: float, depth: int = 0,
+def _add_primitive(group: ET.Element, identity: str, agent: str, parameters: dict[str, str], monitor: float, depth: int = 0,
          meta: dict[str, str] | None = None) -> ET.Element:
-    """A primitive; returns its operations."""
+    """Add a primitive to ``group`` and return its ``operations`` element."""
     agent_class, *rest = agent.split(":")
-    described = {"id": identity, "class": agent_class, "type": rest[-1]}
+    primitive_attributes = {"id": identity, "class": agent_class, "type": rest[-1]}
     if agent_class == "ocf":
-        described["provider"] = rest[0]
-    primitive = ET.SubElement(group, "primitive", described)
+        primitive_attributes["provider"] = rest[0]
+    primitive = ET.SubElement(group, "primitive", primitive_attributes)
     if parameters:
-        attributes(primitive, "instance_attributes", f"{identity}-parameters", parameters)
+        add_attributes(primitive, "instance_attributes", f"{identity}-parameters", parameters)
     if meta:
-        attributes(primitive, "meta_attributes", f"{identity}-meta", meta)
+        add_attributes(primitive, "meta_attributes", f"{identity}-meta", meta)
     operations = ET.SubElement(primitive, "operations")
     if monitor:
-        operation(operations, identity, "monitor", monitor, 20, depth)
-    operation(operations, identity, "start", 0, StackModel.action_timeout_s)
-    operation(operations, identity, "stop", 0, StackModel.action_timeout_s)
+        add_operation(operations, identity, "monitor", monitor, 20, depth)
+    add_operation(operations, identity, "start", 0, StackModel.action_timeout_s)
+    add_operation(operations, identity, "stop", 0, StackModel.action_timeout_s)
     return operations
 
 
-_AGENT = {Vip: "ocf:heartbeat:IPaddr2", Filesystem: "ocf:heartbeat:Filesystem", NfsExport: EXPORT_AGENT}
+_AGENT_BY_TYPE = {Vip: "ocf:heartbeat:IPaddr2", Filesystem: "ocf:heartbeat:Filesystem", NfsExport: EXPORT_AGENT}
 
 
-def _parameters(topology: Topology, name: str, part: Resource) -> dict[str, str]:
-    if isinstance(part, Vip):
-        # IPaddr2 sends five announcements 200 ms apart in the background by default, which is what is wanted
-        found = {"ip": str(part.address), "cidr_netmask": str(service_subnet(topology).prefixlen)}
-        # another announcer's option: send_arp, in the background, complains and ends (an arp_count of 0 is refused)
-        mistaken = "not-announced" in topology.services[name].mistakes
-        return found | {"send_arp_opts": "-U"} if mistaken else found
-    if isinstance(part, Filesystem):
-        mount = mount_of(topology, part)
-        return {"device": mount.device, "directory": part.mountpoint, "fstype": mount.fstype,
+def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, str]:
+    if isinstance(resource, Vip):
+        # By default IPaddr2 sends five gratuitous ARPs, 200 ms apart, in the background. That is the desired behavior.
+        parameters = {"ip": str(resource.address), "cidr_netmask": str(service_subnet(topology).prefixlen)}
+        # -U belongs to another ARP sender, so send_arp fails in the background. An arp_count of 0 would be rejected.
+        is_unannounced = "not-announced" in topology.services[name].mistakes
+        return parameters | {"send_arp_opts": "-U"} if is_unannounced else parameters
+    if isinstance(resource, Filesystem):
+        mount = mount_of(topology, resource)
+        return {"device": mount.device, "directory": resource.mountpoint, "fstype": mount.fstype,
                 "options": mount.options, "force_unmount": "safe"}
-    if isinstance(part, NfsExport):
+    if isinstance(resource, NfsExport):
         return export_parameters(topology, topology.services[name])
-    if isinstance(part, AgentResource):
-        return declared.parameters(name, topology.services[name], part)
+    if isinstance(resource, AgentResource):
+        return declared.parameters(name, topology.services[name], resource)
     return agent_parameters(name, topology.services[name])
 
 
-def _domain(constraints: ET.Element, topology: Topology, name: str, service: Service) -> None:
+def _add_domain_constraints(constraints: ET.Element, topology: Topology, name: str, service: Service) -> None:
     domain = service.domain
     for index, node in enumerate(domain.nodes):
-        score = _PREFERENCE * (len(domain.nodes) - index) if domain.ordered else _PREFERENCE
-        location(constraints, name, node, str(score))
+        score = _PREFERENCE_STEP * (len(domain.nodes) - index) if domain.ordered else _PREFERENCE_STEP
+        add_location(constraints, name, node, str(score))
     if domain.restricted:
         for node in topology.service_nodes:
             if node not in domain.nodes:
-                location(constraints, name, node, "-INFINITY")
+                add_location(constraints, name, node, "-INFINITY")

@@ -1,25 +1,26 @@
-"""corosync.conf from a topology; see corosync.conf(5) and votequorum(5)."""
+"""Generation of corosync.conf for a topology. See corosync.conf(5) and votequorum(5)."""
 
 from __future__ import annotations
 
 from fenceline.model.addressing import address, management_address
 from fenceline.model.topology import Topology
 
-AUTHKEY_BYTES = 256  # what corosync-keygen(8) makes
+AUTHKEY_BYTES = 256  # the key size of corosync-keygen(8)
 
 
 def node_id(topology: Topology, node: str) -> int:
-    """The corosync node id: 1, 2, ... in the file's order."""
+    """Return the Corosync node id: 1, 2, ... in the order of the topology file."""
     return topology.cluster_nodes.index(node) + 1
 
 
 def corosync_conf(topology: Topology) -> str:
-    """The configuration file, the same on all nodes."""
+    """Return the text of corosync.conf, which is the same on all nodes."""
     stack = topology.stack
     links = topology.networks_with("heartbeat")
     lines = ["totem {", "    version: 2", f"    cluster_name: {topology.name}", "    transport: knet",
              f"    token: {stack.token * 1000:.0f}",
-             # the configured token holds for any number of nodes; corosync adds 650 ms a node beyond two otherwise
+             # Keep the token timeout independent of the cluster size. By default Corosync adds 650 ms for each node
+             # beyond two.
              "    token_coefficient: 0"]
     if stack.consensus is not None:
         lines.append(f"    consensus: {stack.consensus * 1000:.0f}")
@@ -40,23 +41,22 @@ def corosync_conf(topology: Topology) -> str:
                   for number, network in enumerate(links)]
         lines.append("    }")
     lines += ["}", "quorum {", "    provider: corosync_votequorum"]
-    lines += _quorum(topology)
+    lines += _quorum_lines(topology)
     lines += ["}", "logging {", "    to_logfile: yes", "    logfile: /var/log/corosync/corosync.log",
               "    to_syslog: no", "    timestamp: hires", "}"]
     return "\n".join(lines) + "\n"
 
 
-def _quorum(topology: Topology) -> list[str]:
-    """What stands in the section quorum beside its provider."""
+def _quorum_lines(topology: Topology) -> list[str]:
+    """Return the lines of the ``quorum`` section, apart from the provider."""
     quorum = topology.stack.quorum
     lines = ["    two_node: 1"] if quorum.policy == "two_node" else []
-    # two_node switches wait_for_all on by itself, so that it must be said in both directions; a quorum device
-    # excludes it (corosync-qdevice(8))
+    # two_node implies wait_for_all, so always set it explicitly. A quorum device excludes it (corosync-qdevice(8)).
     if quorum.policy != "qdevice":
         lines.append(f"    wait_for_all: {int(quorum.wait_for_all)}")
         if quorum.auto_tie_breaker is not None:
             lines += ["    auto_tie_breaker: 1",
-                      f"    auto_tie_breaker_node: {_breaker(topology, quorum.auto_tie_breaker)}"]
+                      f"    auto_tie_breaker_node: {_tie_breaker(topology, quorum.auto_tie_breaker)}"]
         if quorum.last_man_standing:
             lines += ["    last_man_standing: 1",
                       f"    last_man_standing_window: {quorum.last_man_standing_window * 1000:.0f}"]
@@ -66,18 +66,18 @@ def _quorum(topology: Topology) -> list[str]:
               f"        sync_timeout: {quorum.sync_timeout * 1000:.0f}", "        net {",
               f"            host: {management_address(topology, quorum.device)}",
               f"            algorithm: {quorum.algorithm}",
-              f"            tie_breaker: {_breaker(topology, quorum.tie_breaker)}",
-              # the certificates of pcs or crmsh are for set-ups over SSH; the fabric is closed
+              f"            tie_breaker: {_tie_breaker(topology, quorum.tie_breaker)}",
+              # pcs and crmsh distribute certificates over SSH. The fabric is isolated and needs none.
               "            tls: off", f"            connect_timeout: {quorum.connect_timeout * 1000:.0f}", "        }"]
-    looks = quorum.heuristics
-    if looks is not None:
-        lines += ["        heuristics {", f"            mode: {looks.mode}",
-                  *(f"            {word}: {getattr(looks, word) * 1000:.0f}"
-                    for word in ("interval", "timeout", "sync_timeout")),
-                  *(f"            exec_{name.replace('-', '_')}: {line}" for name, line in looks.commands.items()),
+    heuristics = quorum.heuristics
+    if heuristics is not None:
+        lines += ["        heuristics {", f"            mode: {heuristics.mode}",
+                  *(f"            {key}: {getattr(heuristics, key) * 1000:.0f}"
+                    for key in ("interval", "timeout", "sync_timeout")),
+                  *(f"            exec_{name.replace('-', '_')}: {line}" for name, line in heuristics.commands.items()),
                   "        }"]
     return [*lines, "    }"]
 
 
-def _breaker(topology: Topology, wanted: str) -> str:
-    return wanted if wanted in ("lowest", "highest") else str(node_id(topology, wanted))
+def _tie_breaker(topology: Topology, choice: str) -> str:
+    return choice if choice in ("lowest", "highest") else str(node_id(topology, choice))

@@ -1,4 +1,4 @@
-"""What ``crm_mon --output-as=xml`` says, as a ClusterState: a pure parser, tested on recorded output."""
+"""Parser for the output of ``crm_mon --output-as=xml``."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from xml.etree import ElementTree as ET
 from fenceline.core.errors import ClusterError, UnreadableOutput
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
-#: Roles of a resource to which something is being done; crm_mon calls it active, but a start may still fail.
-ON_THE_WAY = frozenset({"Starting", "Stopping", "Promoting", "Demoting", "Migrating"})
+#: Roles of a resource with a pending action. crm_mon reports it as active, but a start may still fail.
+TRANSITIONAL_ROLES = frozenset({"Starting", "Stopping", "Promoting", "Demoting", "Migrating"})
 COMMAND = ("crm_mon", "-1", "--output-as=xml", "--fence-history=2", "--inactive")
 
 
 def parse(seen_by: str, xml: str) -> ClusterState:
-    """The state that ``xml`` describes, as node ``seen_by`` told it.
+    """Return the cluster state that the node ``seen_by`` reported in ``xml``.
 
     Raises:
-        Unreadable: it is not crm_mon's XML.
-        ClusterError: it says that crm_mon failed.
+        UnreadableOutput: If ``xml`` is not crm_mon's XML.
+        ClusterError: If the XML says that crm_mon failed.
     """
     try:
         root = ET.fromstring(xml)
@@ -33,17 +33,17 @@ def parse(seen_by: str, xml: str) -> ClusterState:
         raise UnreadableOutput(f"{seen_by}: crm_mon's XML has no summary of the DC")
     options = root.find("summary/cluster_options")
     members = tuple(
-        MemberState(node.get("name", "?"), _yes(node, "online"), _yes(node, "standby"), _yes(node, "pending"),
-                    _yes(node, "unclean"), _yes(node, "maintenance"))
+        MemberState(node.get("name", "?"), _is_true(node, "online"), _is_true(node, "standby"), _is_true(node, "pending"),
+                    _is_true(node, "unclean"), _is_true(node, "maintenance"))
         for node in root.findall("nodes/node"))
-    resources = [_resource(r, None) for r in root.findall("resources/resource")]
-    resources += [_resource(r, group.get("id")) for group in root.findall("resources/group")
-                  for r in group.findall("resource")]
-    # the instances of a clone have one name, and a role each
-    resources += [_resource(r, None) for r in root.findall("resources/clone/resource")]
-    # their groups are numbered: NAME:0, NAME:1
-    resources += [_resource(r, group.get("id", "?").partition(":")[0])
-                  for group in root.findall("resources/clone/group") for r in group.findall("resource")]
+    resources = [_resource(element, None) for element in root.findall("resources/resource")]
+    resources += [_resource(element, group.get("id")) for group in root.findall("resources/group")
+                  for element in group.findall("resource")]
+    # The instances of a clone share a name, and each has its own role.
+    resources += [_resource(element, None) for element in root.findall("resources/clone/resource")]
+    # Cloned groups are numbered: NAME:0, NAME:1.
+    resources += [_resource(element, group.get("id", "?").partition(":")[0])
+                  for group in root.findall("resources/clone/group") for element in group.findall("resource")]
     return ClusterState(
         seen_by=seen_by,
         quorate=dc.get("with_quorum") == "true",
@@ -51,9 +51,9 @@ def parse(seen_by: str, xml: str) -> ClusterState:
         members=members,
         resources=tuple(resources),
         # crm_mon escapes the reason twice
-        failures=tuple(f"{f.get('op_key', '?')} on {f.get('node', '?')}: {f.get('exitstatus', '?')}"
-                       f"{': ' + unescape(f.get('exitreason')) if f.get('exitreason') else ''}"
-                       for f in root.findall("failures/failure")),
+        failures=tuple(f"{failure.get('op_key', '?')} on {failure.get('node', '?')}: {failure.get('exitstatus', '?')}"
+                       f"{': ' + unescape(failure.get('exitreason')) if failure.get('exitreason') else ''}"
+                       for failure in root.findall("failures/failure")),
         fencing=tuple({key: event.get(key, "") for key in
                        ("action", "target", "client", "origin", "status", "delegate", "completed")}
                       for event in root.findall("fence_history/fence_event")),
@@ -67,9 +67,9 @@ def _resource(element: ET.Element, group: str | None) -> ResourceState:
     return ResourceState(
         name=element.get("id", "?"), agent=element.get("resource_agent", "?"), role=role,
         nodes=tuple(node.get("name", "?") for node in element.findall("node")),
-        active=_yes(element, "active") and role not in ON_THE_WAY,
-        failed=_yes(element, "failed"), managed=_yes(element, "managed"), group=group)
+        active=_is_true(element, "active") and role not in TRANSITIONAL_ROLES,
+        failed=_is_true(element, "failed"), managed=_is_true(element, "managed"), group=group)
 
 
-def _yes(element: ET.Element, attribute: str) -> bool:
+def _is_true(element: ET.Element, attribute: str) -> bool:
     return element.get(attribute) == "true"

@@ -1,7 +1,7 @@
-"""The distributed lock manager under Pacemaker: what cluster file systems take their locks from.
+"""Configuration of DLM, the lock manager that cluster file systems use.
 
-``ocf:pacemaker:controld`` runs dlm_controld on every node. It follows corosync's membership, stops all lock spaces when
-a node is lost, and starts them again when Pacemaker says that the node was fenced.
+``ocf:pacemaker:controld`` runs dlm_controld on every node. It follows Corosync's membership, stops all lockspaces when
+a node is lost, and resumes them when Pacemaker reports that the node was fenced.
 """
 
 from __future__ import annotations
@@ -15,25 +15,25 @@ from fenceline.model.topology import Topology
 from fenceline.stacks.pacemaker.elements import add_clone, add_managed, clone_of
 
 NAME = "dlm"
-#: Pacemaker's stack of OCFS2 takes the kernel's DLM; o2cb would bring a heartbeat and a membership of its own.
+#: With the pcmk stack, OCFS2 uses the kernel's DLM. The o2cb stack would add its own heartbeat and membership.
 OCFS2_STACK = "pcmk"
 _ACTIONS = (AgentOperation("monitor", 10, 20, on_fail="fence"), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 100))
 
 
 def add_lock_manager(resources: ET.Element, topology: Topology) -> None:
-    """The clone that runs it on every node, with what the storage wants beside it."""
+    """Add the DLM clone to ``resources``, with the resources that the storage needs next to it."""
     clone = add_clone(resources, NAME)
-    beside = [one for kind in storage_kinds_in(topology) for one in kind.lock_manager_resources(topology)]
-    parent = ET.SubElement(clone, "group", {"id": f"{NAME}-group"}) if beside else clone
-    # without fencing the agent refuses to start; DLM itself then waits for one that never comes
+    companions = [resource for kind in storage_kinds_in(topology) for resource in kind.lock_manager_resources(topology)]
+    parent = ET.SubElement(clone, "group", {"id": f"{NAME}-group"}) if companions else clone
+    # The agent refuses to start without fencing. If it is allowed to, DLM waits for a fencing that never comes.
     parameters = {"allow_stonith_disabled": "true"} if topology.fencing.method == "none" else {}
     add_managed(parent, ManagedResource(NAME, "ocf:pacemaker:controld", _ACTIONS, parameters))
-    for one in beside:
-        add_managed(parent, one)
+    for resource in companions:
+        add_managed(parent, resource)
 
 
 def add_constraints(constraints: ET.Element, resource: str) -> None:
-    """``resource``, which mounts a cluster file system, runs where the lock manager does, and after it."""
+    """Colocate ``resource``, which mounts a cluster file system, with DLM and start it afterwards."""
     ET.SubElement(constraints, "rsc_order",
                   {"id": f"{resource}-after-{NAME}", "first": clone_of(NAME), "then": resource})
     ET.SubElement(constraints, "rsc_colocation",
@@ -41,15 +41,15 @@ def add_constraints(constraints: ET.Element, resource: str) -> None:
 
 
 def seed_lock_manager(topology: Topology, seed: Seed) -> None:
-    """Gives the node of ``seed`` its configuration, and the kernel's part: without udev nobody loads modules."""
+    """Add dlm.conf to ``seed`` and load the kernel modules. The guests have no udev to load them."""
     settings = topology.stack.dlm
     seed.add("/etc/dlm/dlm.conf", f"post_join_delay={settings.post_join_delay:.0f}\n"
                                   f"enable_fencing={int(settings.fencing)}\n")
-    used = {topology.filesystem_type(part) for service in topology.services.values() for part in service.group
-            if part.kind == "filesystem"}
+    fstypes = {topology.filesystem_type(resource) for service in topology.services.values() for resource in service.group
+            if resource.kind == "filesystem"}
     seed.setup += ["modprobe -a dlm",
                    "mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config"]
-    if "gfs2" in used:
+    if "gfs2" in fstypes:
         seed.setup.append("modprobe gfs2")
-    if "ocfs2" in used:
+    if "ocfs2" in fstypes:
         seed.setup += ["modprobe -a ocfs2 ocfs2_stack_user", f"echo {OCFS2_STACK} > /sys/fs/ocfs2/cluster_stack"]

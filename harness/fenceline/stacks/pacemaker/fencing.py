@@ -1,5 +1,7 @@
-"""Fencing devices of a CIB: BMCs, outlets of power distribution units and SBD's pills, and the levels in which they are
-tried. The device of a node's BMC is called ``fence-<node>``, that of an outlet ``fence-<node>-<unit>-<outlet>``."""
+"""The fence devices and fencing levels of the CIB: BMCs, PDU outlets, SBD and SCSI reservations.
+
+The device for a node's BMC is named ``fence-<node>``, and the device for an outlet ``fence-<node>-<unit>-<outlet>``.
+"""
 
 from __future__ import annotations
 
@@ -12,112 +14,113 @@ from fenceline.model.storage import reserved_disks, scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
 from fenceline.stacks.pacemaker import sbd
-from fenceline.stacks.pacemaker.elements import attributes, location, operation
+from fenceline.stacks.pacemaker.elements import add_attributes, add_location, add_operation
 
-_PILL, _KEYS = "fence-sbd", "fence-scsi"
-_LOOK = 60.0  # s that a look at a unit may take
-#: With more members than this a node's devices are not probed. Each would be on each member, and each result is written
-#: into every member's CIB: 32 of them had not answered after 22 minutes. Nobody but the cluster can start one.
-_PROBED_UP_TO = 8
+_SBD_DEVICE, _SCSI_DEVICE = "fence-sbd", "fence-scsi"
+_PDU_STATUS_TIMEOUT_S = 60.0
+#: Larger clusters do not probe per-node fence devices. Each device would be probed on each member, and each result
+#: written to every member's CIB: 32 members had not finished after 22 minutes. Only the cluster can start a fence
+#: device, so the probes are not needed.
+_MAX_MEMBERS_FOR_PROBES = 8
 
 
 def add_devices(resources: ET.Element, constraints: ET.Element, topology: Topology, password: str) -> None:
-    """All devices that the levels use; one that fences a node never runs there."""
+    """Add all fence devices. A per-node device is banned from the node that it fences."""
     fencing = topology.fencing
     for node in topology.service_nodes:
-        for name, agent, parameters in _devices(topology, node, password):
-            _device(resources, topology, name, agent, parameters)
-            location(constraints, name, node, "-INFINITY")
-            if len(topology.cluster_nodes) > _PROBED_UP_TO:
-                _never_probed(constraints, name)
+        for name, agent, parameters in _per_node_devices(topology, node, password):
+            _add_device(resources, topology, name, agent, parameters)
+            add_location(constraints, name, node, "-INFINITY")
+            if len(topology.cluster_nodes) > _MAX_MEMBERS_FOR_PROBES:
+                _disable_probes(constraints, name)
     if SBD in fencing.devices and fencing.sbd.luns:
-        _device(resources, topology, _PILL, "external/sbd",
-                {"sbd_device": sbd.devices(topology), **_of_all(topology, SBD)})
+        _add_device(resources, topology, _SBD_DEVICE, "external/sbd",
+                {"sbd_device": sbd.devices(topology), **_shared_device_parameters(topology, SBD)})
     if SCSI in fencing.devices:
         disks = ",".join(scsi_storage_kind().device(topology, name) for name in reserved_disks(topology))
-        device = _device(resources, topology, _KEYS, "fence_scsi", {
+        device = _add_device(resources, topology, _SCSI_DEVICE, "fence_scsi", {
             "devices": disks, "pcmk_host_list": " ".join(topology.cluster_nodes), "pcmk_host_check": "static-list",
-            "pcmk_reboot_action": "off", **_of_all(topology, SCSI)})
-        # who has lost its key gets one again when it joins, before it starts anything
-        attributes(device, "meta_attributes", f"{_KEYS}-meta", {"provides": "unfencing"})
+            "pcmk_reboot_action": "off", **_shared_device_parameters(topology, SCSI)})
+        # A node that lost its key registers a new one when it joins, before it starts any resource.
+        add_attributes(device, "meta_attributes", f"{_SCSI_DEVICE}-meta", {"provides": "unfencing"})
 
 
-def _never_probed(constraints: ET.Element, name: str) -> None:
-    told = ET.SubElement(constraints, "rsc_location",
+def _disable_probes(constraints: ET.Element, name: str) -> None:
+    constraint = ET.SubElement(constraints, "rsc_location",
                          {"id": f"{name}-unprobed", "rsc": name, "resource-discovery": "never"})
-    rule = ET.SubElement(told, "rule", {"id": f"{name}-unprobed-rule", "score": "0"})
+    rule = ET.SubElement(constraint, "rule", {"id": f"{name}-unprobed-rule", "score": "0"})
     ET.SubElement(rule, "expression", {"id": f"{name}-unprobed-all", "attribute": "#uname", "operation": "defined"})
 
 
 def add_levels(configuration: ET.Element, topology: Topology) -> None:
-    """The fencing topology, where the method is levels."""
+    """Add the ``fencing-topology`` element if the fencing method is "levels"."""
     if topology.fencing.method != "levels":
         return
     levels = ET.SubElement(configuration, "fencing-topology")
     for node in topology.service_nodes:
-        for place, level in enumerate(topology.fencing.levels_of(node), 1):
-            names = [name for device in level for name in _names(topology, node, device)]
-            ET.SubElement(levels, "fencing-level", {"id": f"fence-{node}-level-{place}", "target": node,
-                                                    "index": str(place), "devices": ",".join(names)})
+        for index, level in enumerate(topology.fencing.levels_of(node), 1):
+            names = [name for device in level for name in _device_ids(topology, node, device)]
+            ET.SubElement(levels, "fencing-level", {"id": f"fence-{node}-level-{index}", "target": node,
+                                                    "index": str(index), "devices": ",".join(names)})
 
 
-def _names(topology: Topology, node: str, device: str) -> Iterator[str]:
+def _device_ids(topology: Topology, node: str, device: str) -> Iterator[str]:
     if device == IPMI:
         yield f"fence-{node}"
     elif device == SBD:
-        yield _PILL
+        yield _SBD_DEVICE
     elif device == SCSI:
-        yield _KEYS
+        yield _SCSI_DEVICE
     else:
         yield from (f"fence-{node}-{unit}-{outlet}" for unit, outlet in topology.fencing.outlets_of(node)
                     if unit == device)
 
 
-def _devices(topology: Topology, node: str, password: str) -> Iterator[tuple[str, str, dict[str, str]]]:
-    """(id, agent, parameters) of the devices that fence ``node`` alone."""
+def _per_node_devices(topology: Topology, node: str, password: str) -> Iterator[tuple[str, str, dict[str, str]]]:
+    """Yield (id, agent, parameters) for each device that fences only ``node``."""
     fencing = topology.fencing
     common = {"pcmk_host_list": node, "pcmk_host_check": "static-list", "power_wait": "0"}
     if IPMI in fencing.devices:
         yield f"fence-{node}", "fence_ipmilan", {
             "ip": str(bmc_address(topology, node)), "username": BMC_USER, "password": password, "lanplus": "1",
-            **common, **_waits(topology, node, IPMI), **fencing.extra.get(IPMI, {})}
+            **common, **_node_delay_parameters(topology, node, IPMI), **fencing.extra.get(IPMI, {})}
     for unit, outlet in fencing.outlets_of(node):
         if unit in fencing.devices:
             yield f"fence-{node}-{unit}-{outlet}", "fence_apc_snmp", {
                 "ip": str(pdu_address(topology, unit)), "community": password, "port": str(outlet),
-                "pcmk_monitor_timeout": f"{_LOOK:g}s",
-                **common, **_waits(topology, node, unit), **fencing.extra.get(unit, {})}
+                "pcmk_monitor_timeout": f"{_PDU_STATUS_TIMEOUT_S:g}s",
+                **common, **_node_delay_parameters(topology, node, unit), **fencing.extra.get(unit, {})}
 
 
-def _waits(topology: Topology, node: str, device: str) -> dict[str, str]:
-    """Who waits before it fences ``node``: only the first level's devices do."""
+def _node_delay_parameters(topology: Topology, node: str, device: str) -> dict[str, str]:
+    """Return the delay parameters of the device that fences ``node``. Only first-level devices have a delay."""
     fencing = topology.fencing
     base = {"pcmk_delay_base": format_duration(fencing.delay[node])} if node in fencing.delay else {}
-    return (base if device in fencing.effective_levels[0] else {}) | _later(topology, device, extra=False)
+    return (base if device in fencing.effective_levels[0] else {}) | _random_delay_parameters(topology, device, extra=False)
 
 
-def _of_all(topology: Topology, device: str) -> dict[str, str]:
-    """Who waits before it fences whom, of a ``device`` that fences everybody."""
+def _shared_device_parameters(topology: Topology, device: str) -> dict[str, str]:
+    """Return the per-node delays and the extra parameters of a ``device`` that fences all nodes."""
     fencing = topology.fencing
     delays = ";".join(f"{node}:{format_duration(delay)}" for node, delay in fencing.delay.items())
     base = {"pcmk_delay_base": delays} if delays and device in fencing.effective_levels[0] else {}
-    return base | _later(topology, device)
+    return base | _random_delay_parameters(topology, device)
 
 
-def _later(topology: Topology, device: str, extra: bool = True) -> dict[str, str]:
+def _random_delay_parameters(topology: Topology, device: str, extra: bool = True) -> dict[str, str]:
     fencing = topology.fencing
-    drawn = fencing.delay_max and device in fencing.effective_levels[0]
-    found = {"pcmk_delay_max": format_duration(fencing.delay_max)} if drawn else {}
-    return found | fencing.extra.get(device, {}) if extra else found
+    has_random_delay = fencing.delay_max and device in fencing.effective_levels[0]
+    parameters = {"pcmk_delay_max": format_duration(fencing.delay_max)} if has_random_delay else {}
+    return parameters | fencing.extra.get(device, {}) if extra else parameters
 
 
-def _device(resources: ET.Element, topology: Topology, name: str, agent: str, parameters: dict[str, str]) -> ET.Element:
+def _add_device(resources: ET.Element, topology: Topology, name: str, agent: str, parameters: dict[str, str]) -> ET.Element:
     primitive = ET.SubElement(resources, "primitive", {"id": name, "class": "stonith", "type": agent})
-    attributes(primitive, "instance_attributes", f"{name}-parameters", parameters)
+    add_attributes(primitive, "instance_attributes", f"{name}-parameters", parameters)
     operations = ET.SubElement(primitive, "operations")
     if agent == "fence_apc_snmp":
-        # its look at the unit is a terminal and three programs: 2 s on an idle host, 20 on one that has too much to do
-        operation(operations, name, "start", 0, _LOOK)
+        # The agent's status query starts a terminal and three programs: 2 s on an idle host, 20 s on an overloaded one.
+        add_operation(operations, name, "start", 0, _PDU_STATUS_TIMEOUT_S)
     if topology.fencing.watch:
-        operation(operations, name, "monitor", topology.fencing.watch, 20)
+        add_operation(operations, name, "monitor", topology.fencing.watch, 20)
     return primitive

@@ -1,4 +1,4 @@
-"""Pacemaker on Corosync, as a topology says it and the rest of the house knows it."""
+"""The topology settings and the model of the Pacemaker and Corosync stack."""
 
 from __future__ import annotations
 
@@ -19,29 +19,23 @@ if TYPE_CHECKING:
 
 
 class Dlm(Strict):
-    """dlm_controld, which cluster file systems take their locks from."""
+    """Settings of dlm_controld, the lock manager of cluster file systems."""
 
-    post_join_delay: Duration = Field(30.0, description="so long after it has started it leaves a lost node alone, and "
-                                                        "what it locks stays frozen")
-    fencing: bool = Field(True, description="wait for the fencing of a lost node; without it, nothing keeps two nodes "
-                                            "from holding one lock")
+    post_join_delay: Duration = Field(30.0, description="how long after its start DLM waits before it fences a lost node; locks stay frozen meanwhile")
+    fencing: bool = Field(True, description="wait until a lost node is fenced; otherwise two nodes can hold the same lock")
 
 
 class Ping(Strict):
-    """The ping resource on every member, and the rule by which services keep away from where too little is reached."""
+    """A ping clone on all members, and a location rule that keeps services off poorly connected nodes."""
 
-    hosts: tuple[Name, ...] = Field(min_length=1, description="machines, or 'client', Fenceline's own address among "
-                                                              "the clients")
-    rule: Literal["must", "prefer"] = Field("must", description="must: no service where fewer than least are reached, "
-                                                                "so none at all where nobody reaches them; prefer: "
-                                                                "rather where more are reached")
+    hosts: tuple[Name, ...] = Field(min_length=1, description="the machines to ping; 'client' is Fenceline's own address in the client network")
+    rule: Literal["must", "prefer"] = Field("must", description="must: a service does not run on a node that reaches fewer than `least` hosts, even if no other node does; prefer: a service prefers nodes that reach more hosts")
     least: int = Field(1, ge=1)
-    services: tuple[Name, ...] = Field((), description="that look at it; empty: all")
-    multiplier: int = Field(1, ge=1, description="points for each host that is reached: with prefer, more than the "
-                                                 "service's stickiness moves it")
+    services: tuple[Name, ...] = Field((), description="the services that the rule applies to; empty: all")
+    multiplier: int = Field(1, ge=1, description="score for each reachable host; with prefer, a score above the service's stickiness moves it")
     attempts: int = Field(2, ge=1)
-    timeout: Duration = Field(1.0, ge=1, description="of one ping; whole seconds")
-    dampen: Duration = Field(1.0, description="how long a change waits for that of the others")
+    timeout: Duration = Field(1.0, ge=1, description="timeout of one ping, in whole seconds")
+    dampen: Duration = Field(1.0, description="how long a change waits for the same change on other nodes")
     monitor: Duration = Field(2.0, ge=1)
 
 
@@ -69,11 +63,11 @@ class Pacemaker(StackModel):
     first_process: ClassVar[str] = "pacemakerd"
     log_file: ClassVar[str] = "/var/log/corosync/corosync.log"
     membership: ClassVar[Path] = Path(__file__).with_name("membership.py")
-    #: As the scheduler of the coordinator says it in each transition (pe_fence_node in lib/pengine/unpack.c).
+    #: The message that the DC's scheduler logs in each transition (pe_fence_node in lib/pengine/unpack.c).
     unclean_log: ClassVar[tuple[str, str]] = (
         "/var/log/pacemaker/pacemaker.log",
         r"(?:Cluster|Remote) node (?P<target>\S+) (?:will be fenced|is unclean): (?P<why>.+)")
-    #: As the executor says it (log_execute in daemons/execd/execd_commands.c).
+    #: The message that the executor logs (log_execute in daemons/execd/execd_commands.c).
     start_log: ClassVar[tuple[str, str]] = (
         unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:(?:start|promote) ")
     stop_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:stop ")
@@ -81,8 +75,7 @@ class Pacemaker(StackModel):
     kind: Literal["pacemaker"] = "pacemaker"
     token: Duration = Field(1.0, ge=0.1, description="corosync totem token")
     consensus: Duration | None = Field(None, description="absent: 1.2 x token, corosync's own default")
-    join: Duration | None = Field(None, ge=0.001, description="corosync's join: a member that looks for the others "
-                                                              "sends each of them a message so often; absent: 50 ms")
+    join: Duration | None = Field(None, ge=0.001, description="Corosync's join timeout: the interval between join messages while a membership forms; absent: 50 ms")
     dc_deadtime: Duration = 2.0
     quorum: Quorum = Quorum()
     resource_stickiness: int = 100
@@ -91,20 +84,14 @@ class Pacemaker(StackModel):
     secauth: bool = Field(True, description="authenticated and encrypted totem (knet aes256/sha256)")
     properties: Options = Field(default_factory=dict, description="cluster properties, passed through as they are: "
                                                                 "node-health-strategy, ...")
-    resource_defaults: Options = Field(default_factory=dict, description="meta attributes that hold for all resources")
-    operation_defaults: Options = Field(default_factory=dict, description="attributes that hold for all operations")
-    ping: Ping | None = Field(None, description="who pings whom, and what follows from it")
+    resource_defaults: Options = Field(default_factory=dict, description="default meta attributes of all resources (rsc_defaults)")
+    operation_defaults: Options = Field(default_factory=dict, description="default attributes of all operations (op_defaults)")
+    ping: Ping | None = Field(None, description="connectivity monitoring with ocf:pacemaker:ping")
     config: SingleLine | None = Field(
-        None, description="a folder with the cluster's own configuration, from where this file is, which is run as it "
-                          "is: cib.xml, corosync.conf, files/ (laid over every member) and setup.sh (run there at "
-                          "boot); what stands here of timing, quorum and fencing is then what is promised, and must be "
-                          "the same")
-    ids: dict[Name, str] = Field(default_factory=dict, description="with config: the id that a service's group or "
-                                                                   "resource has there, where it is not its name")
-    down: list[str] = Field(default_factory=list, description="with config: resources and members that it keeps "
-                                                              "stopped, banned from everywhere or in standby: the "
-                                                              "cluster is whole without them")
-    dlm: Dlm = Field(Dlm(), description="used where there is a cluster file system")
+        None, description="a folder, relative to this file, with the cluster's own configuration, which runs unchanged: cib.xml, corosync.conf, files/ (copied onto every member) and setup.sh (run on every member at boot); the timing, quorum and fencing settings here then describe that configuration and must match it")
+    ids: dict[Name, str] = Field(default_factory=dict, description="with config: {service: the id of its group or resource in the CIB}, where the two differ")
+    down: list[str] = Field(default_factory=list, description="with config: resources and members that the configuration keeps stopped, banned from all nodes or in standby; the cluster is healthy without them")
+    dlm: Dlm = Field(Dlm(), description="used if the topology has a cluster file system")
 
     @property
     def quorum_device_s(self) -> float:
@@ -112,7 +99,7 @@ class Pacemaker(StackModel):
 
     @property
     def pinged(self) -> tuple[str, ...]:
-        """Every machine that is pinged."""
+        """The machines that the members ping."""
         return () if self.ping is None else self.ping.hosts
 
     def stopped_without(self, topology: Topology, pinged: Collection[str]) -> frozenset[str]:
@@ -123,7 +110,7 @@ class Pacemaker(StackModel):
 
     @property
     def ping_loss_timeout_s(self) -> float:
-        # a change counts when it has outlasted the damping; that the node answers again shows with the next look
+        # A change takes effect once it has outlasted the dampening. The next monitor sees that the host answers again.
         ping = self.ping
         return 0.0 if ping is None else max(0.0, ping.dampen - ping.monitor - ping.attempts * ping.timeout)
 
@@ -136,15 +123,15 @@ class Pacemaker(StackModel):
         settings = topology.services[service]
         if self.runs_own_configuration:
             return None
-        # a machine has its address itself
+        # A virtual machine configures its own address.
         return resource_name(service, settings.daemon if is_virtual_machine(settings) and part.kind == "vip" else part,
                              settings.group)
 
     def clears_failures(self, topology: Topology, service: str) -> bool:
         settings = topology.services[service]
-        told = (settings.meta, self.resource_defaults, *(part.extra.meta for part in settings.group))
+        meta_sets = (settings.meta, self.resource_defaults, *(resource.extra.meta for resource in settings.group))
         return (self.runs_own_configuration or settings.recovery == "relocate"
-                or any("failure-timeout" in meta for meta in told))
+                or any("failure-timeout" in meta for meta in meta_sets))
 
     @property
     def displaces_services(self) -> bool:
@@ -175,7 +162,7 @@ class Pacemaker(StackModel):
         return (first, *(["corosync-qdevice"] if self.quorum.policy == "qdevice" else []), *others)
 
     def problems(self, topology: Topology) -> list[str]:
-        from fenceline.stacks.pacemaker.rules import problems
+        from fenceline.stacks.pacemaker.validation import problems
         return problems(topology)
 
     def make(self, topology: Topology, sessions: Mapping[str, Any], bmc_password: str,

@@ -1,4 +1,4 @@
-"""Pacemaker on Corosync behind the stack protocol."""
+"""The ``Stack`` implementation for Pacemaker on Corosync."""
 
 from __future__ import annotations
 
@@ -16,25 +16,27 @@ from fenceline.model.fencing import SBD
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
-from fenceline.stacks.pacemaker import crm_mon, dlm, own, sbd
+from fenceline.stacks.pacemaker import crm_mon, dlm, sbd; from fenceline.stacks.pacemaker import custom_config
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import AUTHKEY_BYTES, corosync_conf
 from fenceline.stacks.pacemaker.remote import seed_authkey, seed_remote
 from fenceline.stacks.state import ClusterState
 
-#: crm_resource's exit status where it is to choose one, and finds several (CRM_EX_MULTIPLE of crm_exit_t).
-_SEVERAL = 109
+#: crm_resource's exit status when it needs one active node and finds several (crm_exit_t).
+_CRM_EX_MULTIPLE = 109
 LOGS = ("/var/log/corosync/corosync.log", "/var/log/pacemaker/pacemaker.log")
-_IS_NEW = "/run/fenceline-new-member"
-#: Only while a cluster is built, and for half a minute at most. With Pacemaker's messages waiting for their first
-#: membership Corosync spins, for seconds on one CPU; whoever is DC then before his own attribute manager is there, as
-#: our short dc-deadtime lets him, leaves for good (Pacemaker 2.1.5). The words are those of exec/vsf_quorum.c in
-#: Corosync; to ask corosync-quorumtool again and again cost more than all else that a node did meanwhile.
-_AWAIT_FIRST_QUORUM = (f"[ ! -e {_IS_NEW} ] || timeout 30 bash -c 'grep -qm1 \"is within the primary component\" "
+_NEW_MEMBER_FLAG = "/run/fenceline-new-member"
+#: On the first boot, wait up to 30 s for quorum before Pacemaker starts. Otherwise Corosync spins for seconds on a
+#: single CPU while Pacemaker's messages wait for the first membership. With our short dc-deadtime a node can then
+#: become DC before its attribute manager runs, and it exits for good (Pacemaker 2.1.5). The log text comes from
+#: Corosync's exec/vsf_quorum.c. Polling corosync-quorumtool instead would cost more CPU than everything else on the
+#: node.
+_AWAIT_FIRST_QUORUM = (f"[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 30 bash -c 'grep -qm1 \"is within the primary component\" "
                        f"< <(exec tail --pid=$$ -n +1 -F {LOGS[0]} 2>/dev/null)' || true")
-#: Only then too. Pacemaker starts its daemons at once, and those that find no CIB manager sleep for a second. On one
-#: CPU it always comes too late, as it has the schema to read: so it goes before all others, until it listens. The words
-#: are those of pacemakerd's start_child and of the CIB manager's main, in Pacemaker 2.1 and 3.0.
+#: On the first boot, give the CIB manager top priority until it listens. Pacemaker starts its daemons together, and
+#: those that find no CIB manager sleep for a second. On a single CPU the CIB manager is always late, because it must
+#: read the schema. The log texts come from pacemakerd's start_child and the CIB manager's main, in Pacemaker 2.1 and
+#: 3.0.
 _CIB_MANAGER_FIRST = f"""\
 : >>{LOGS[1]}  # for a file that is not there, tail looks once a second
 exec < <(exec tail --pid=$$ -n 0 -F {LOGS[1]} 2>/dev/null)
@@ -45,11 +47,11 @@ trap 'renice 0 -p $pid' EXIT
 renice -20 -p $pid
 while read -r line && [[ $line != *'CIB manager successfully started'* ]]; do :; done
 """
-_FIRST = "/etc/fenceline/cib-manager-first"
+_CIB_MANAGER_FIRST_PATH = "/etc/fenceline/cib-manager-first"
 
 
 class PacemakerStack(SessionStack):
-    """Configures, watches and commands the cluster of ``topology`` through ``sessions`` (one per node)."""
+    """Configures, queries and controls a Pacemaker cluster over SSH."""
 
     name = "pacemaker"
     logs = LOGS
@@ -62,25 +64,25 @@ class PacemakerStack(SessionStack):
         self._remote_authkey = derive_bytes(bmc_password, "pacemaker-remote", AUTHKEY_BYTES).hex()
 
     def seed_member(self, node: str, seed: Seed) -> None:
-        """Makes the node of ``seed`` a member that starts its cluster software at every boot."""
-        its = own.text(self.topology, own.COROSYNC, self._bmc_password) if self.topology.stack.config else None
-        conf = its or corosync_conf(self.topology)
+        """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
+        custom_conf = custom_config.read_file(self.topology, custom_config.COROSYNC, self._bmc_password) if self.topology.stack.config else None
+        conf = custom_conf or corosync_conf(self.topology)
         seed.add("/etc/corosync/corosync.conf", conf)
         seed.add("/etc/corosync/authkey", self._authkey, 0o400)
         seed_authkey(self.topology, self._remote_authkey, seed)
         seed.add("/etc/fenceline/cib.xml", self._cib(), 0o600)
         for name, service in self.topology.services.items():
             seed_daemon(seed, name, service)
-            seed.setup += [f"mkdir -p {part.mountpoint}" for part in service.group if part.kind == "filesystem"]
+            seed.setup += [f"mkdir -p {resource.mountpoint}" for resource in service.group if resource.kind == "filesystem"]
         if self.topology.cluster_mountpoints:
             dlm.seed_lock_manager(self.topology, seed)
         if self.topology.stack.config:
-            own.seed_files(self.topology, seed, self._bmc_password)
-        # only where there is none: a rebooted node keeps what the cluster has decided since
+            custom_config.seed_files(self.topology, seed, self._bmc_password)
+        # Install the CIB only if there is none, so that a rebooted node keeps the cluster's later changes.
         seed.setup += ["mkdir -p /var/log/corosync /var/log/pacemaker /var/lib/nginx /var/log/nginx",
                        "C=/var/lib/pacemaker/cib; [ -e $C/cib.xml ] || "
                        "{ install -o hacluster -g haclient -m 600 /etc/fenceline/cib.xml $C/cib.xml; "
-                       f": >{_IS_NEW}; }}"]
+                       f": >{_NEW_MEMBER_FLAG}; }}"]
         if SBD in self.topology.fencing.devices:
             sbd.seed_member(self.topology, node, seed)
         elif self.topology.stack.start == "boot":
@@ -90,28 +92,29 @@ class PacemakerStack(SessionStack):
         if self.topology.stack.quorum.policy == "qdevice":
             seed.late.append("systemctl start corosync-qdevice.service")
         if self.topology.stack.quorum.wait_for_all and LOGS[0] in conf:
-            seed.add(_FIRST, _CIB_MANAGER_FIRST)
-            seed.late += [f"[ ! -e {_IS_NEW} ] || timeout 60 nice -n -20 bash {_FIRST} >/dev/null &",
+            seed.add(_CIB_MANAGER_FIRST_PATH, _CIB_MANAGER_FIRST)
+            seed.late += [f"[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 60 nice -n -20 bash {_CIB_MANAGER_FIRST_PATH} >/dev/null &",
                           _AWAIT_FIRST_QUORUM]
-        # Pacemaker finds its disk at the first try only if the login is done: late
+        # Start Pacemaker late, after the iSCSI login, so that it finds its disk at the first try.
         seed.late.append("systemctl start pacemaker.service")
 
     def _cib(self) -> str:
-        """The cluster's own configuration, or one of the topology.
+        """Return the CIB from ``stack.config``, or else one generated from the topology.
 
         Raises:
-            FencelineError: the topology names a folder for it, and it is not there.
+            FencelineError: If ``stack.config`` has no cib.xml.
         """
         if not self.topology.stack.config:
             return cib_xml(self.topology, self._bmc_password)
-        told = own.text(self.topology, own.CIB, self._bmc_password)
-        if told is None:
-            raise FencelineError(f"there is no {own.CIB} in {self.topology.stack.config}, which stack.config names")
-        return told
+        xml = custom_config.read_file(self.topology, custom_config.CIB, self._bmc_password)
+        if xml is None:
+            raise FencelineError(f"there is no {custom_config.CIB} in {self.topology.stack.config}, which stack.config names")
+        return xml
 
     def seed_helper(self, node: str, seed: Seed) -> None:
-        """Makes the node of ``seed`` a remote node, the quorum device's server or the keeper of SBD's disks, if that is
-        its role."""
+        """Set up ``node`` as a remote node, the quorum device server or the host of the SBD disks, as its role
+        requires.
+        """
         topology = self.topology
         if SBD in topology.fencing.devices and node == scsi_storage_kind().host(topology):
             sbd.seed_storage(topology, seed)
@@ -124,113 +127,117 @@ class PacemakerStack(SessionStack):
         seed.units.append("corosync-qnetd.service")
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
-        """The cluster as ``node`` sees it, or the first member that answers, is online itself and has quorum: one whose
-        Pacemaker has just started knows of nobody, one that was cut off tells of itself alone. Where none is so, the
-        first that is online. ``within`` seconds each, more where machines are emulated.
+        """Return the cluster state as seen by ``node``, or by the first member that is online and has quorum.
+
+        Other members are unreliable: a Pacemaker that has just started knows no nodes, and an isolated one reports only
+        itself. If no member has quorum, the first online member is used. Each member gets ``within`` seconds, scaled by
+        the slowdown.
 
         Raises:
-            ClusterError: no member answers.
-            ClusterSilent: likewise, though they can be reached.
+            ClusterError: If no member answers.
+            ClusterSilent: If no member answers although some are reachable over SSH.
         """
-        failed, told = {}, []
+        failed, states = {}, []
         for name in [node] if node else self.topology.cluster_nodes:
             if not self._is_reachable(name):
                 continue
             try:
-                state = own.named(self.topology, crm_mon.parse(name, self._bounded(name, crm_mon.COMMAND, within)))
+                state = custom_config.with_service_names(self.topology, crm_mon.parse(name, self._run_with_timeout(name, crm_mon.COMMAND, within)))
             except FencelineError as error:
                 failed[name] = error
                 continue
             if node or (state.quorate and name in state.online()):
                 return state
-            told.append(state)
-        if told:
-            return next((state for state in told if state.seen_by in state.online()), told[0])
-        raise self._silence("no member tells the cluster's state", failed)
+            states.append(state)
+        if states:
+            return next((state for state in states if state.seen_by in state.online()), states[0])
+        raise self._no_answer_error("no member reports the cluster's state", failed)
 
     def move(self, service: str, target: str | None) -> None:
-        """Clean relocation by the cluster's own command; to ``target`` or away from where it is."""
-        where = ["--node", target] if target else []
-        move = ["crm_resource", "--move", "--resource", self._id(service), *where]
+        """Move ``service`` with crm_resource, to ``target`` or away from its current node."""
+        node_option = ["--node", target] if target else []
+        move = ["crm_resource", "--move", "--resource", self._id(service), *node_option]
         try:
             self.command(move)
         except CommandFailed as error:
-            if error.status != _SEVERAL:
+            if error.status != _CRM_EX_MULTIPLE:
                 raise
-            # a live migration has not quite ended: it is active in two places
+            # A live migration is still finishing, so the resource is active on two nodes.
             self.command(["crm_resource", "--wait", "--timeout", "30s"])
             self.command(move)
 
     def ban(self, service: str, node: str) -> None:
-        """Forbids ``service`` to run on ``node``; ``clear_moves`` allows it again."""
+        """Ban ``service`` from ``node``. ``clear_moves`` lifts the ban."""
         self.command(["crm_resource", "--ban", "--resource", self._id(service), "--node", node])
 
     def clear_moves(self, service: str) -> None:
-        """Takes the constraints of ``move`` away again. crm_resource takes those, too, that somebody had left in the
-        cluster's own configuration: they are put back."""
+        """Remove the constraints that ``move`` created.
+
+        crm_resource also removes such constraints if they are part of the cluster's own configuration. Those are
+        restored.
+        """
         self.command(["crm_resource", "--clear", "--resource", self._id(service)])
-        for left in sorted(_moves_in(self._cib(), self._id(service))):
-            self.command(["cibadmin", "--modify", "--allow-create", "--scope", "constraints", "--xml-text", left])
+        for constraint in sorted(_move_constraints(self._cib(), self._id(service))):
+            self.command(["cibadmin", "--modify", "--allow-create", "--scope", "constraints", "--xml-text", constraint])
 
     def has_moves(self, service: str) -> bool:
-        """Whether a constraint of ``move`` is in force for ``service`` that its own configuration had not."""
+        """Return whether the move constraints of ``service`` differ from those in the initial configuration."""
         name = self._id(service)
         out = self.command(["cibadmin", "--query", "--scope", "constraints"])
-        return _moves_in(out, name) != _moves_in(self._cib(), name)
+        return _move_constraints(out, name) != _move_constraints(self._cib(), name)
 
     def switch_service(self, service: str, on: bool) -> None:
-        """Has the cluster stop ``service`` and keep it stopped, or start it again."""
-        what = ["--delete-parameter", "target-role"] if on else [
+        """Start ``service``, or stop it and keep it stopped, by its target-role."""
+        options = ["--delete-parameter", "target-role"] if on else [
             "--set-parameter", "target-role", "--parameter-value", "Stopped"]
-        self.command(["crm_resource", "--resource", self._id(service), "--meta", *what])
+        self.command(["crm_resource", "--resource", self._id(service), "--meta", *options])
 
     def is_switched_off(self, service: str) -> bool:
-        """Whether the cluster is told to keep ``service`` stopped."""
+        """Return whether the target-role of ``service`` is Stopped."""
         query = shlex.join(["crm_resource", "--resource", self._id(service), "--meta", "--get-parameter",
                             "target-role"])
         return "Stopped" in self.command(["sh", "-c", f"{query} 2>/dev/null || true"])
 
     def _id(self, service: str) -> str:
-        return own.resource_id(self.topology, service)
+        return custom_config.resource_id(self.topology, service)
 
     def standby(self, node: str, on: bool) -> None:
-        """Puts ``node`` into standby, or back."""
+        """Put ``node`` into standby, or take it out."""
         self.command(["crm_attribute", "--node", node, "--name", "standby", "--update", "on" if on else "off"])
 
     def node_maintenance(self, node: str, on: bool) -> None:
-        """Has the cluster leave alone whatever runs on ``node``, or take it up again."""
+        """Put ``node`` into maintenance mode, or take it out."""
         self.command(["crm_attribute", "--node", node, "--name", "maintenance", *(
             ["--update", "true"] if on else ["--delete"])])
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """Pacemaker's daemons are one unit, which has ended with corosync."""
+        """Start Corosync and Pacemaker. All Pacemaker daemons are one unit, which stops when Corosync does."""
         self._sessions[node].run(["systemctl", "start", "corosync.service", "pacemaker.service"], within=60)
 
     def property(self, name: str, node: str | None = None) -> str | None:
-        """The cluster property ``name`` as the configuration has it, or ``node``'s own copy of it; None where it has
-        not."""
+        """Return the cluster property ``name``, or None if it is not set. With ``node``, read that node's local CIB."""
         local = ["--local"] if node else []
         out = self.command(["cibadmin", "--query", *local, "--scope", "crm_config"], node)
         return _property_in(out, name)
 
     def original_property(self, name: str) -> str | None:
-        """The cluster property ``name`` as the cluster was given it; None where it was not."""
+        """Return the cluster property ``name`` from the initial configuration, or None if it was not set."""
         return _property_in(self._cib().partition("<crm_config")[2].partition("</crm_config>")[0], name)
 
     def set_property(self, name: str, value: str) -> None:
-        """Sets the cluster property ``name``."""
+        """Set the cluster property ``name``."""
         self.command(["crm_attribute", "--type", "crm_config", "--name", name, "--update", value])
 
     def delete_property(self, name: str) -> None:
-        """Takes the cluster property ``name`` out of the configuration."""
+        """Delete the cluster property ``name``."""
         self.command(["crm_attribute", "--type", "crm_config", "--name", name, "--delete"])
 
     def cleanup(self) -> None:
-        """Forgets failed actions and the fence history, so that the next scenario sees its own only."""
+        """Clear the failed actions and the fencing history, so that the next scenario sees only its own."""
         self.command(["crm_resource", "--cleanup"])
 
     def epoch(self) -> int:
-        """The CIB's: each change of the configuration adds one."""
+        """Return the epoch of the CIB, which grows by one with each configuration change."""
         out = self.command(["cibadmin", "--query"])
         match = re.search(r'<cib [^>]*\bepoch="(\d+)"', out)
         if match is None:
@@ -238,12 +245,12 @@ class PacemakerStack(SessionStack):
         return int(match[1])
 
 
-def _moves_in(xml: str, resource: str) -> frozenset[str]:
-    """The constraints in ``xml`` that ``crm_resource --move`` or ``--ban`` made of ``resource``, each as XML."""
+def _move_constraints(xml: str, resource: str) -> frozenset[str]:
+    """Return, as canonical XML, the constraints that ``crm_resource --move`` or ``--ban`` created for ``resource``."""
     names = (f"cli-prefer-{resource}", f"cli-ban-{resource}-on-")
-    return frozenset(ET.canonicalize(ET.tostring(one), strip_text=True)
-                     for one in ET.fromstring(xml).iter("rsc_location")
-                     if one.get("id") == names[0] or one.get("id", "").startswith(names[1]))
+    return frozenset(ET.canonicalize(ET.tostring(constraint), strip_text=True)
+                     for constraint in ET.fromstring(xml).iter("rsc_location")
+                     if constraint.get("id") == names[0] or constraint.get("id", "").startswith(names[1]))
 
 
 def _property_in(crm_config: str, name: str) -> str | None:

@@ -13,7 +13,7 @@ from fenceline.guest.seed import Seed
 from fenceline.model.addressing import address
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.topology import Topology
-from fenceline.storage.disks import FIRST_DISK, clustered_mkfs, content, make_disk
+from fenceline.storage.disks import FIRST_DISK, clustered_mkfs, initial_content, make_disk
 from fenceline.storage.drbd.model import Drbd
 
 FIRST_PORT = 7788
@@ -70,7 +70,7 @@ def make_disks(topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
         if not master.exists():
             make_disk(master, one.size - _metadata(one.size),
                       None if one.filesystem in CLUSTER_FILESYSTEMS else one.filesystem, one.name,
-                      content(topology, one.name, folder))
+                      initial_content(topology, one.name, folder))
             with master.open("r+b") as raw:
                 raw.truncate(one.size)
         own = folder / f"drbd-{one.name}-{node}.raw"

@@ -13,7 +13,7 @@ from fenceline.model.addressing import address
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.storage import reserved_disks
 from fenceline.model.topology import Topology
-from fenceline.storage.disks import clustered_mkfs, content, make_disk
+from fenceline.storage.disks import clustered_mkfs, initial_content, make_disk
 from fenceline.storage.iscsi import clustered_lvm
 from fenceline.storage.iscsi.mapped import device, mapping_lines
 from fenceline.storage.iscsi.model import Iscsi
@@ -49,7 +49,7 @@ def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
     """
     return tuple(make_disk(folder / f"lun-{lun.name}.raw", lun.size,
                            None if lun.filesystem in CLUSTER_FILESYSTEMS else lun.filesystem, lun.name,
-                           content(topology, lun.name, folder, lun.files)) for lun in topology.storage.iscsi.luns)
+                           initial_content(topology, lun.name, folder, lun.files)) for lun in topology.storage.iscsi.luns)
 
 
 def seed_target(topology: Topology, seed: Seed) -> None:

@@ -1,4 +1,4 @@
-"""NFS: what the rest must know of it."""
+"""The ``StorageKind`` for NFS."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class NfsKind(StorageKind):
-    """See ``StorageKind``."""
+    """Exports of an NFS server that the cluster nodes mount."""
 
     name = "nfs"
     order = 20

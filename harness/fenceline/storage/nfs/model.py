@@ -1,4 +1,4 @@
-"""NFS, as a topology says it."""
+"""The topology settings of NFS storage."""
 
 from __future__ import annotations
 
@@ -19,13 +19,12 @@ class Export(Strict):
 
 
 class Nfs(Strict):
-    """The kernel's NFS server on a storage machine; the cluster mounts an export where its service runs."""
+    """The kernel's NFS server on a storage machine. The cluster mounts an export on the node that runs its service."""
 
     server: Name
     exports: tuple[Export, ...] = Field(min_length=1)
     version: Literal["3", "4.1", "4.2"] = "4.2"
-    hard: bool = Field(True, description="I/O waits for a server that is away; else it fails after timeo x retrans")
+    hard: bool = Field(True, description="I/O waits while the server is down; otherwise it fails after timeo x retrans")
     timeo: Duration = Field(5.0, ge=0.1, description="time until a request is repeated")
     retrans: int = Field(2, ge=0)
-    grace: Duration = Field(10.0, ge=10, description="how long a server that has just started lets only former "
-                                                     "clients in; its lease time too")
+    grace: Duration = Field(10.0, ge=10, description="how long a restarted server accepts only clients that reclaim their state; also the lease time")

@@ -1,9 +1,9 @@
-"""NFS as it passes on the wire: which client changes which export. Pure: bytes in, changes out.
+"""Decoder that finds the write operations in captured NFS traffic. It does no I/O.
 
-RFC 5531: calls over TCP are records, each of one fragment (which is all that Linux sends) with a header of four bytes.
-RFC 8881 and RFC 7862, version 4: a call is a compound of operations, of which those that come before a change in what
-Linux sends are known here; RFC 1813, version 3: a call is one procedure, whose first argument is a file handle. An
-export's handles begin with its ``fsid`` (our server gives each a number).
+Calls over TCP are records with a four-byte header (RFC 5531). Linux sends each record as one fragment. In version 3
+(RFC 1813) a call is one procedure whose first argument is a file handle. In version 4 (RFC 8881, RFC 7862) a call is a
+compound of operations, and the decoder knows those that Linux sends before a change. The file handles of an export
+start with its ``fsid``, which our server sets to a number.
 """
 
 from __future__ import annotations
@@ -13,31 +13,27 @@ from dataclasses import dataclass
 
 from fenceline.machines.network.tcp_stream import StreamParser, Segment
 
-_LAST = 0x80000000  # bit of the record's header: its last fragment
-_NFS = 100003
-_LARGEST = 1 << 22  # bytes of a record
-_HEAD = 1024  # bytes of a record in which everything that is told must be
+_LAST_FRAGMENT = 0x80000000  # flag in the record header
+_NFS_PROGRAM = 100003
+_MAX_RECORD_BYTES = 1 << 22
+_HEAD_BYTES = 1024  # the decoder reads only this much of a record
 #: Version 3: SETATTR, WRITE, CREATE, MKDIR, SYMLINK, MKNOD, REMOVE, RMDIR, RENAME, LINK.
 _CHANGES_3 = frozenset({2, 7, 8, 9, 10, 11, 12, 13, 14, 15})
 #: Version 4: CREATE, LINK, REMOVE, RENAME, SETATTR, WRITE, ALLOCATE, COPY, DEALLOCATE, WRITE_SAME, CLONE.
 _CHANGES_4 = frozenset({6, 11, 28, 29, 34, 38, 59, 60, 62, 70, 71})
 _SEQUENCE, _PUTFH, _PUTROOTFH, _SAVEFH, _RESTOREFH, _OPEN = 53, 22, 24, 32, 31, 18
-_FSID_NUMBER = 1  # type of file handle, in its third byte
+_FSID_NUMBER = 1  # the file handle type, in the third byte of the handle
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A call that changes what is exported as ``fsid``; None where the handle does not tell."""
+    """A call that modifies the export ``fsid``. The fsid is None if the file handle does not contain one."""
 
     fsid: int | None
 
 
-class _Words:
-    """XDR, read from the front.
-
-    Raises:
-        IndexError: there is no more.
-    """
+class _XdrReader:
+    """A sequential reader of XDR data. Reading past the end raises ``IndexError``."""
 
     def __init__(self, data: bytes) -> None:
         self._data, self._at = data, 0
@@ -62,78 +58,78 @@ class _Words:
 
 
 class Stream(StreamParser):
-    """One connection of a client to the server."""
+    """One TCP connection from a client to the server."""
 
     def feed(self, segment: Segment) -> list[Change]:
-        """The changes whose calls begin in ``segment``."""
+        """Return the changes whose calls start in ``segment``."""
         return super().feed(segment)
 
     def _is_message_start(self, data: bytes) -> bool:
-        """A call of NFS, as a last fragment of sane length."""
+        """Return whether ``data`` starts an NFS call: a last fragment of plausible length."""
         if len(data) < 20:
             return False
         header, _, kind, version, program = struct.unpack_from("!5I", data)
-        if not header & _LAST or header & ~_LAST >= _LARGEST:
+        if not header & _LAST_FRAGMENT or header & ~_LAST_FRAGMENT >= _MAX_RECORD_BYTES:
             return False
-        # where the beginning is known, it may be an answer to what the server asked
-        return self._next is not None or (kind, version, program) == (0, 2, _NFS)
+        # At a known record boundary, the record may also be a reply to a callback from the server.
+        return self._next is not None or (kind, version, program) == (0, 2, _NFS_PROGRAM)
 
     def _header_length(self, head: bytes) -> int:
         if len(head) < 4:
             return 4
-        return max(20, min(_HEAD, 4 + (int.from_bytes(head[:4]) & ~_LAST)))
+        return max(20, min(_HEAD_BYTES, 4 + (int.from_bytes(head[:4]) & ~_LAST_FRAGMENT)))
 
     def _parse_header(self, head: bytes) -> tuple[int, list[Change]]:
-        rest = 4 + (int.from_bytes(head[:4]) & ~_LAST) - len(head)
+        rest = 4 + (int.from_bytes(head[:4]) & ~_LAST_FRAGMENT) - len(head)
         return max(0, rest), changes(head[4:])
 
 
 def changes(call: bytes) -> list[Change]:
-    """What the RPC message ``call``, of which the rest may be missing, changes."""
-    words = _Words(call)
+    """Return the changes that the RPC message ``call`` makes. The message may be truncated."""
+    reader = _XdrReader(call)
     try:
-        _, kind, version, program, release, procedure = (words.number() for _ in range(6))
-        if (kind, version, program) != (0, 2, _NFS):
+        _, kind, version, program, nfs_version, procedure = (reader.number() for _ in range(6))
+        if (kind, version, program) != (0, 2, _NFS_PROGRAM):
             return []
-        for _ in range(2):  # who asks, and the proof
-            words.number()
-            words.opaque()
-        if release == 3:
-            return [Change(_fsid(words.opaque()))] if procedure in _CHANGES_3 else []
-        return _compound(words) if release == 4 and procedure == 1 else []
+        for _ in range(2):  # credentials and verifier
+            reader.number()
+            reader.opaque()
+        if nfs_version == 3:
+            return [Change(_fsid(reader.opaque()))] if procedure in _CHANGES_3 else []
+        return _compound_changes(reader) if nfs_version == 4 and procedure == 1 else []
     except IndexError:
         return []
 
 
-def _compound(words: _Words) -> list[Change]:
-    words.opaque()  # its tag
-    words.number()  # minor version
+def _compound_changes(reader: _XdrReader) -> list[Change]:
+    reader.opaque()  # tag
+    reader.number()  # minor version
     handle: bytes | None = None
-    for _ in range(words.number()):
-        operation = words.number()
+    for _ in range(reader.number()):
+        operation = reader.number()
         if operation in _CHANGES_4:
             return [Change(_fsid(handle))]
         if operation == _SEQUENCE:
-            words.skip(32)
+            reader.skip(32)
         elif operation == _PUTFH:
-            handle = words.opaque()
+            handle = reader.opaque()
         elif operation == _OPEN:
-            return [Change(_fsid(handle))] if _creates(words) else []
+            return [Change(_fsid(handle))] if _open_creates(reader) else []
         elif operation not in (_PUTROOTFH, _SAVEFH, _RESTOREFH):
             return []
     return []
 
 
-def _creates(words: _Words) -> bool:
-    """Whether the arguments of OPEN ask for a new file, or for one to be cut."""
-    words.skip(12)  # sequence, access, denial
-    words.skip(8)   # client
-    words.opaque()  # owner
-    return words.number() == 1
+def _open_creates(reader: _XdrReader) -> bool:
+    """Return whether the arguments of OPEN create or truncate a file."""
+    reader.skip(12)  # seqid, share_access, share_deny
+    reader.skip(8)   # client
+    reader.opaque()  # owner
+    return reader.number() == 1
 
 
 def _fsid(handle: bytes | None) -> int | None:
-    """The number of the export that ``handle`` belongs to."""
+    """Return the fsid of the export that ``handle`` belongs to, or None."""
     if handle is None or len(handle) < 8 or handle[0] != 1 or handle[2] != _FSID_NUMBER:
         return None
-    return int.from_bytes(handle[4:8], "little")  # as the server's own processor has it
+    return int.from_bytes(handle[4:8], "little")  # the server's native byte order

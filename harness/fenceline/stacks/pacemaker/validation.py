@@ -1,4 +1,4 @@
-"""What a topology must be like for Pacemaker. Each problem starts with the path to its field."""
+"""Validation of a topology for Pacemaker. Each problem starts with the path of its field."""
 
 from __future__ import annotations
 
@@ -13,67 +13,64 @@ if TYPE_CHECKING:
 
 
 def problems(topology: Topology) -> list[str]:
-    """Everything that Pacemaker could not do, one line each."""
+    """Return one message for each setting that Pacemaker cannot implement."""
     quorum = topology.stack.quorum
-    found = [*_own(topology), *_votes(topology), *_ping(topology)]
+    messages = [*_custom_config_problems(topology), *_vote_problems(topology), *_ping_problems(topology)]
     for name, service in topology.services.items():
         if "vip-first" in service.mistakes and (service.vip is None or service.vip is service.group[0]):
-            found.append(f"services.{name}.mistakes: vip-first needs a vip that is not the first of its group")
+            messages.append(f"services.{name}.mistakes: vip-first needs a vip that is not the first of its group")
         if "sticky" in service.mistakes and not service.domain.failback:
-            found.append(f"services.{name}.mistakes: sticky needs domain.failback: true; without that it stays anyway")
+            messages.append(f"services.{name}.mistakes: sticky needs domain.failback: true; without failback the service stays anyway")
         if "not-announced" in service.mistakes and service.vip is None:
-            found.append(f"services.{name}.mistakes: not-announced needs a vip")
+            messages.append(f"services.{name}.mistakes: not-announced needs a vip")
     if quorum.policy == "two_node" and len(topology.cluster_nodes) != 2:
-        found.append(f"stack.quorum.policy: two_node needs two cluster nodes, there are {len(topology.cluster_nodes)}")
+        messages.append(f"stack.quorum.policy: two_node needs two cluster nodes, there are {len(topology.cluster_nodes)}")
     if quorum.policy == "qdevice":
         if quorum.device is None:
-            found.append("stack.quorum.device: the policy qdevice needs a machine with the role quorum-device")
+            messages.append("stack.quorum.device: the policy qdevice needs a machine with the role quorum-device")
         elif quorum.device not in topology.nodes:
-            found.append(f"stack.quorum.device: there is no node {quorum.device!r}")
+            messages.append(f"stack.quorum.device: there is no node {quorum.device!r}")
         elif topology.nodes[quorum.device].role != "quorum-device":
-            found.append(f"stack.quorum.device: {quorum.device!r} has the role "
+            messages.append(f"stack.quorum.device: {quorum.device!r} has the role "
                          f"{topology.nodes[quorum.device].role}, not quorum-device")
     elif quorum.device is not None:
-        found.append(f"stack.quorum.device: has no meaning with the policy {quorum.policy}")
-    return found
+        messages.append(f"stack.quorum.device: has no meaning with the policy {quorum.policy}")
+    return messages
 
 
-def _votes(topology: Topology) -> Iterable[str]:
-    """What corosync would refuse at its start, or make something else of; see votequorum(5), corosync-qdevice(8)."""
+def _vote_problems(topology: Topology) -> Iterable[str]:
+    """Yield the settings that Corosync would reject or reinterpret. See votequorum(5) and corosync-qdevice(8)."""
     quorum, path, nodes = topology.stack.quorum, "stack.quorum", topology.cluster_nodes
-    uneven = [node for node in nodes if topology.nodes[node].votes != 1]
+    weighted = [node for node in nodes if topology.nodes[node].votes != 1]
     for field in ("tie_breaker", "auto_tie_breaker"):
-        wanted = getattr(quorum, field)
-        if wanted not in (None, "lowest", "highest", *nodes):
-            yield f"{path}.{field}: there is no cluster node {wanted!r}; there are lowest, highest, {', '.join(nodes)}"
+        choice = getattr(quorum, field)
+        if choice not in (None, "lowest", "highest", *nodes):
+            yield f"{path}.{field}: there is no cluster node {choice!r}; there are lowest, highest, {', '.join(nodes)}"
     if quorum.policy == "qdevice":
         yield from (f"{path}.{field}: a quorum device excludes it"
                     for field in ("auto_tie_breaker", "last_man_standing") if getattr(quorum, field))
-        if uneven:
-            yield f"nodes.{uneven[0]}.votes: with a quorum device every node has one vote"
+        if weighted:
+            yield f"nodes.{weighted[0]}.votes: with a quorum device every node has one vote"
         return
     yield from (f"{path}.{field}: has no meaning without a quorum device (policy: qdevice)"
                 for field in ("tie_breaker", "device_timeout", "sync_timeout", "connect_timeout", "heuristics")
                 if getattr(quorum, field) != type(quorum).model_fields[field].default)
     if quorum.policy == "two_node":
         if quorum.auto_tie_breaker:
-            yield (f"{path}.auto_tie_breaker: with two_node both go on, and fencing decides: say policy: majority for "
-                   "a tie-breaker")
-        if uneven:
-            yield f"nodes.{uneven[0]}.votes: with two_node each node has one vote"
+            yield (f"{path}.auto_tie_breaker: with two_node both nodes keep quorum and fencing decides; set policy: majority to use a tie-breaker")
+        if weighted:
+            yield f"nodes.{weighted[0]}.votes: with two_node each node has one vote"
     if quorum.last_man_standing and not quorum.wait_for_all:
-        yield Mistake("last-man-without-wait-for-all", f"{path}.last_man_standing: without wait_for_all a part that "
-                      "has just booted counts itself as the last: say wait_for_all: true")
+        yield Mistake("last-man-without-wait-for-all", f"{path}.last_man_standing: without wait_for_all, a partition that has just booted can gain quorum on its own; set wait_for_all: true")
     votes = topology.votes_of(nodes)
     if not votes:
         yield "nodes: no cluster node has a vote"
     elif len(nodes) > 1 and any(2 * topology.nodes[node].votes > votes for node in nodes):
-        most = max(nodes, key=lambda node: topology.nodes[node].votes)
-        yield Mistake("one-node-is-quorum", f"nodes.{most}.votes: {topology.nodes[most].votes} of {votes}: nobody has "
-                      f"quorum without {most}")
+        heaviest = max(nodes, key=lambda node: topology.nodes[node].votes)
+        yield Mistake("one-node-is-quorum", f"nodes.{heaviest}.votes: {topology.nodes[heaviest].votes} of {votes}: no partition has quorum without {heaviest}")
 
 
-def _ping(topology: Topology) -> Iterable[str]:
+def _ping_problems(topology: Topology) -> Iterable[str]:
     ping, path = topology.stack.ping, "stack.ping"
     if ping is None:
         return
@@ -87,14 +84,16 @@ def _ping(topology: Topology) -> Iterable[str]:
     yield from (f"{path}.services: there is no service {name!r}; there are {', '.join(topology.services)}"
                 for name in ping.services if name not in topology.services)
     if ping.least > len(set(ping.hosts)):
-        yield f"{path}.least: {ping.least}, and only {len(set(ping.hosts))} are pinged"
+        yield f"{path}.least: is {ping.least}, but only {len(set(ping.hosts))} hosts are pinged"
     if ping.timeout % 1:
-        yield f"{path}.timeout: whole seconds, please"
+        yield f"{path}.timeout: must be whole seconds"
 
 
-def _own(topology: Topology) -> list[str]:
-    """What is wrong with the names of the cluster's own configuration. Whether its folder is there is no matter of the
-    topology: a saved run is judged without it."""
+def _custom_config_problems(topology: Topology) -> list[str]:
+    """Return the problems of ``stack.ids``.
+
+    The existence of the ``stack.config`` folder is not checked, because a saved run is judged without it.
+    """
     stack = topology.stack
     if stack.config is None:
         return ["stack.ids: have no meaning without stack.config"] if stack.ids else []
