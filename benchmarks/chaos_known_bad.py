@@ -36,7 +36,7 @@ from fenceline.chaos.run_to_schedule import schedule_of_run
 from fenceline.chaos.schedule import Action, Schedule, ScheduleError, dump_schedule, parse_schedule, topology_of
 from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
-from fenceline.cli.commands.cluster import say
+from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import chaos_samples
@@ -93,7 +93,7 @@ class Mistake:
 
     @cached_property
     def _by_likeness(self) -> list[int]:
-        say(f"drawing a night: {self.title}")
+        log_progress(f"drawing a night: {self.title}")
         return sorted(range(_NIGHT), key=lambda number: -self._likeness(self._episode(number)))
 
     def _matches(self, schedule: Schedule) -> list[dict[int, float]]:
@@ -152,7 +152,7 @@ def play(cases: list[Mistake], folder: Path, jobs: int) -> None:
     own = folder / str(len(list(folder.glob(f"*/{NAME}"))))
     with closing(CampaignStore(own, plan)) as ledger:
         Confirmation(own, plan, ledger, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None,
-                     None, reap_dead, say, origin="benchmarks.chaos_known_bad", schedules=schedules).run()
+                     None, reap_dead, log_progress, origin="benchmarks.chaos_known_bad", schedules=schedules).run()
 
 
 def look_up(cases: list[Mistake], folder: Path) -> None:
@@ -194,7 +194,7 @@ def main() -> int:
             if left := [case for case in cases if case.found is None and not case.never_drawn]:
                 play(left, options.output.absolute(), options.jobs)
     except KeyboardInterrupt:
-        say("interrupted: what was found so far")
+        log_progress("interrupted: what was found so far")
     look_up(cases, options.output)
     print("| mistake | topology | | |\n|---|---|---|---|")
     for case in cases:

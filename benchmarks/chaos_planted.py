@@ -41,7 +41,7 @@ from fenceline.chaos.profile import Profile
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule
 from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
-from fenceline.cli.commands.cluster import say
+from fenceline.cli.commands.cluster import log_progress
 from fenceline.model.load import load_with_overrides
 from fenceline.report.stats import bootstrap
 
@@ -164,7 +164,7 @@ def play(way: str, night: int, episodes: int, output: Path) -> None:
     folder, plan = output / f"{way}-{night}", _plan(night)
     with closing(CampaignStore(folder, plan)) as ledger:
         Night(folder, plan, ledger, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), 1),
-              lambda *_: _repertoire(), Guide() if way == "guided" else None, reap_dead, say,
+              lambda *_: _repertoire(), Guide() if way == "guided" else None, reap_dead, log_progress,
               origin="benchmarks.chaos_planted", way=way, most=episodes).run()
 
 
@@ -221,7 +221,7 @@ def main() -> int:
                 episodes = {_SINGLE: len(_singles()), _AIMED: len(DEFECTS)}.get(way, options.episodes)
                 play(way, night, episodes, options.output.absolute())
     except KeyboardInterrupt:
-        say("interrupted: what was found so far")
+        log_progress("interrupted: what was found so far")
     return tell(options.output.absolute())
 
 

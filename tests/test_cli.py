@@ -299,7 +299,7 @@ def test_what_was_interrupted_proved_less_than_was_asked_for(tmp_path, monkeypat
     def stage(*_, **__):
         yield SimpleNamespace(play=play)
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(chaos, "on_stage", stage)
+    monkeypatch.setattr(chaos, "console_runner", stage)
     assert main(["chaos", "run", "web-iscsi", "--for", "1h"]) == 130
     assert "1 episodes: 1 PASS" in capsys.readouterr().out
 

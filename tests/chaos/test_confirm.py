@@ -14,7 +14,7 @@ from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.results.summary import summarize
 from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.plan import Plan, PlanError, load_plan
-from fenceline.cli.commands.nightly import confirm, write_night
+from fenceline.cli.commands.nightly import confirm, write_reports
 from tests.chaos.test_campaign import PLAN, Night
 from tests.fakecluster import ROOT
 
@@ -75,7 +75,7 @@ def test_the_page_and_the_last_lines_tell_it(tmp_path, capsys):
     with open_chaos_history(tmp_path / "history.sqlite") as memory:
         stock = summarize("night", list(night.append_client.entries()), memory, confirmations=said)
         assert "<td>uml: 1 of 2</td>" in campaign_page(stock, memory, night.folder)
-    write_night(night.folder, night.append_client, tmp_path / "history.sqlite", 1, said)
+    write_reports(night.folder, night.append_client, tmp_path / "history.sqlite", 1, said)
     assert "played again, uml: 1 of 2" in capsys.readouterr().out
 
 

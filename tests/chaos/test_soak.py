@@ -12,7 +12,7 @@ import pytest
 from fenceline.chaos import soak as soak_module
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.soak import EPOCHS, FAILOVER, FILES, LOGS, MEMORY, Soak, sample_node
-from fenceline.cli.commands.chaos import looked_at
+from fenceline.cli.commands.chaos import sample_soak
 from fenceline.core.errors import UnreadableOutput
 from fenceline.machines.drivers import is_repeatable
 from fenceline.model.verdict import Verdict
@@ -78,7 +78,7 @@ def test_it_ends_where_the_cluster_is_another_one(told, tmp_path, capsys):
     clock = SimpleNamespace(now=iter((7200.0, 9000.0, 9000.0)).__next__)
     for cluster, built, goes_on in ((told.cluster, 1, True), (None, 1, False), (told.cluster, 2, False)):
         pool = SimpleNamespace(cluster=cluster, built=built, log=SimpleNamespace(clock=clock))
-        assert looked_at(found, pool, outcome) is goes_on
+        assert sample_soak(found, pool, outcome) is goes_on
     assert len(found.series[EPOCHS]) == 1
     said = capsys.readouterr()
     assert "after 0.50 h: the cluster could not be kept: FAIL: single mount: twice" in said.out + said.err

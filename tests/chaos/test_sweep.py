@@ -28,7 +28,7 @@ from fenceline.chaos.sweep import (
     variants,
 )
 from fenceline.cli import main
-from fenceline.cli.commands.sweep import _goes_on
+from fenceline.cli.commands.sweep import _keep_for_resuming
 from fenceline.core.errors import FaultError
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology, load_topology
@@ -168,7 +168,7 @@ def test_of_one_that_was_interrupted_in_its_first_run_nothing_is_left(tmp_path, 
         (tmp_path / "out" / "episodes" / "00000" / "consoles").mkdir(parents=True)
         raise KeyboardInterrupt
     monkeypatch.setattr(WorkerPool, "news", interrupted)
-    monkeypatch.setattr("fenceline.cli.commands.sweep.end_as_by_ctrl_c", lambda: None)
+    monkeypatch.setattr("fenceline.cli.commands.sweep.interrupt_on_termination", lambda: None)
     monkeypatch.setattr("fenceline.chaos.workers.process.worker_command", lambda *_: (
         sys.executable, "-m", "tests.chaos.fakeworker", str(tmp_path / "script.json")))
     (tmp_path / "script.json").write_text('{"0": "hang"}')
@@ -183,7 +183,7 @@ def test_one_that_was_interrupted_later_says_how_it_goes_on(tmp_path, capsys):
     ledger = CampaignStore(tmp_path, PLAN)
     ledger.begin(0, "x", "now")
     ledger.end(0, Outcome(Verdict.PASS, "a"), 1.0)
-    assert _goes_on(tmp_path, ledger) and f"with --output {tmp_path} goes on" in capsys.readouterr().err
+    assert _keep_for_resuming(tmp_path, ledger) and f"with --output {tmp_path} goes on" in capsys.readouterr().err
 
 
 def test_a_worker_that_is_told_to_end_while_it_begins_does_so_in_silence():

@@ -24,7 +24,7 @@ from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
 from fenceline.chaos.workers.remote_scenarios import pack_project
 from fenceline.chaos.workers.answer import receive
-from fenceline.cli.commands.nightly import write_night
+from fenceline.cli.commands.nightly import write_reports
 from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg
 from fenceline.report.untrusted import import_allure_results, safe_svg
@@ -137,7 +137,7 @@ def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports
         fleet = Fleet(cluster.scheduler_address, {}, run_job=lambda order: answers[order["number"]])
         outcomes = Campaign(night, PLAN, ledger, fleet, repertoire, log_progress=lines.append).run()
     assert [one.verdict for one in outcomes] == [Verdict.BROKEN] * 5 + [Verdict.PASS]
-    write_night(night, ledger, tmp_path / "history.sqlite", 1, {})
+    write_reports(night, ledger, tmp_path / "history.sqlite", 1, {})
     page = (night / "report.html").read_text()
     assert "harmless" in page and "<b>" not in page and "\x1b" not in page + "".join(lines)
     assert not [path for path in night.rglob("*") if path.is_file() and SCRIPT.encode() in path.read_bytes()]

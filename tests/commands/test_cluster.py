@@ -31,7 +31,7 @@ def fake_clusters(monkeypatch):
     yield
     for number, handler in handlers.items():
         signal.signal(number, handler)
-    for entry in control.living():
+    for entry in control.running_clusters():
         with suppress(ProcessLookupError):
             os.kill(entry.pid, signal.SIGTERM)
 
@@ -91,7 +91,7 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
     assert "there are rs-01, rs-02, san-01" in capsys.readouterr().err
 
     ran = []
-    monkeypatch.setattr(tools, "_become", lambda words, more=None: ran.append((words, more or {})))
+    monkeypatch.setattr(tools, "_exec", lambda words, more=None: ran.append((words, more or {})))
     monkeypatch.setattr(tools.shutil, "which", lambda *_, **__: "/usr/bin/x")
     main(["ssh", "rs-02", "--", "uname", "-r"])
     folder = control.find(None).folder

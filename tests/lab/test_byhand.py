@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.judge.verdict import judge
-from fenceline.lab.byhand import ByHand
+from fenceline.lab.manual_reboots import ManualRebootWatcher
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
@@ -27,7 +27,7 @@ def rebooted(why: str = "reboot") -> list[Event]:
 
 def played(events: list[Event], active: tuple = ()) -> list[Event]:
     log = EventLog()
-    ByHand(SimpleNamespace(topology=logs.topology(), faults=SimpleNamespace(active=active)), log)
+    ManualRebootWatcher(SimpleNamespace(topology=logs.topology(), faults=SimpleNamespace(active=active)), log)
     for event in events:
         log.emit(event)
     return log.events()

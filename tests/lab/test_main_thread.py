@@ -15,9 +15,9 @@ def test_it_is_done_by_who_serves_and_what_goes_wrong_is_the_askers():
     main, told = MainThread(), []
 
     def ask() -> None:
-        told.append(main.do(threading.current_thread))
+        told.append(main.call(threading.current_thread))
         with pytest.raises(ZeroDivisionError):
-            main.do(lambda: 1 / 0)
+            main.call(lambda: 1 / 0)
         main.end()
     asker = threading.Thread(target=ask)
     asker.start()
@@ -25,4 +25,4 @@ def test_it_is_done_by_who_serves_and_what_goes_wrong_is_the_askers():
     asker.join(PATIENCE)
     assert told == [threading.current_thread()]
     with pytest.raises(ClusterError, match="taken down"):
-        main.do(lambda: None)
+        main.call(lambda: None)

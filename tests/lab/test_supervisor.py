@@ -18,7 +18,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FencelineError
 from fenceline.lab import control
-from fenceline.lab.launch import Order, launch
+from fenceline.lab.launch import ClusterSpec, launch
 from fenceline.lab.main_thread import MainThread
 from fenceline.lab.server import _Handler
 from fenceline.lab.supervisor import Supervisor
@@ -34,19 +34,19 @@ def state(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_STATE", str(folder))
     yield folder
     monkeypatch.setenv("FENCELINE_STATE", str(folder))
-    for entry in control.living():
+    for entry in control.running_clusters():
         with suppress(ProcessLookupError):
             os.kill(entry.pid, signal.SIGTERM)
 
 
-def order(tmp_path: Path, name: str = "web", what: str = "") -> Order:
+def order(tmp_path: Path, name: str = "web", what: str = "") -> ClusterSpec:
     raw = json.loads(topology().model_dump_json()) | {"description": what}
     run = tmp_path / f"run-{name}"
     run.mkdir()
-    return Order(name, raw, str(run), "uml")
+    return ClusterSpec(name, raw, str(run), "uml")
 
 
-def brought_up(tmp_path: Path, name: str = "web", what: str = "") -> control.Standing:
+def brought_up(tmp_path: Path, name: str = "web", what: str = "") -> control.ClusterInfo:
     return launch(order(tmp_path, name, what), lambda line: None, COMMAND)
 
 
@@ -62,7 +62,7 @@ def test_up_tells_progress_and_down_gives_the_verdict_and_leaves_nothing(tmp_pat
     assert said == ["machines are booting"]
     assert (entry.ready, entry.driver, entry.namespace) == (True, "fake", "fl-0badcafe")
     assert stat.S_IMODE((state / "clusters" / "web.sock").stat().st_mode) == 0o600
-    result = control.ask(entry, "down")
+    result = control.request(entry, "down")
     assert result["problems"] == []
     run = Path(entry.run)
     assert json.loads((run / "verdict.json").read_text()) == result["judgement"]
@@ -73,14 +73,14 @@ def test_up_tells_progress_and_down_gives_the_verdict_and_leaves_nothing(tmp_pat
 
 def test_the_log_ends_before_the_machines_do(tmp_path):
     entry = brought_up(tmp_path)
-    control.ask(entry, "down")
+    control.request(entry, "down")
     kinds = [json.loads(line)["kind"] for line in (Path(entry.run) / "events.jsonl").read_text().splitlines()]
     assert kinds == ["scenario.begin", "ready", "ledger.unread", "scenario.end"]
 
 
 def test_a_run_of_up_has_what_a_scenarios_run_has(tmp_path):
     entry = brought_up(tmp_path)
-    control.ask(entry, "down")
+    control.request(entry, "down")
     run = Path(entry.run)
     info = json.loads((run / "run.json").read_text())
     assert (info["driver_used"], info["versions"]) == ("fake", {"pacemaker": "2.1.5"})
@@ -100,7 +100,7 @@ def test_a_cluster_that_does_not_come_up_is_an_error_and_leaves_nothing(tmp_path
 def test_a_supervisor_that_dies_is_said_and_its_name_is_free_again(tmp_path, state):
     with pytest.raises(FencelineError, match="fenceline reap"):
         brought_up(tmp_path, what="die")
-    assert control.living() == []
+    assert control.running_clusters() == []
     assert control.dead_names() == ["web"]
     with pytest.raises(control.ControlError, match="was killed.*fenceline reap"):
         control.find(None)
@@ -111,17 +111,17 @@ def test_a_supervisor_that_dies_is_said_and_its_name_is_free_again(tmp_path, sta
 def test_a_killed_supervisor_does_not_stop_the_next_up(tmp_path):
     entry = brought_up(tmp_path)
     os.kill(entry.pid, signal.SIGKILL)
-    eventually(lambda: control.living() == [], "the dead to be noticed")
+    eventually(lambda: control.running_clusters() == [], "the dead to be noticed")
     (tmp_path / "second").mkdir()
     again = brought_up(tmp_path / "second")
-    assert control.ask(again, "status")["pid"] == again.pid != entry.pid
-    control.ask(again, "down")
+    assert control.request(again, "status")["pid"] == again.pid != entry.pid
+    control.request(again, "down")
 
 
 def test_its_own_log_tells_of_no_mistake(tmp_path):
     """The end of the control socket raised one each time, where nobody looked."""
     entry = brought_up(tmp_path)
-    control.ask(entry, "down")
+    control.request(entry, "down")
     eventually(lambda: is_gone(entry.pid), "the supervisor to end")
     assert "Traceback" not in (Path(entry.run) / "supervisor.log").read_text()
 
@@ -145,8 +145,8 @@ def test_a_signal_that_comes_just_when_the_end_begins_to_be_waited_for_ends_it()
 
 def test_a_long_step_does_not_keep_a_cluster_from_being_taken_down():
     made = Supervisor.__new__(Supervisor)
-    made._end, made.order = threading.Event(), Order("web", {}, "", "virtual")
-    made.entry = control.Standing("web", 1, "web-iscsi", "", "", has_own_time=True)
+    made._end, made.spec = threading.Event(), ClusterSpec("web", {}, "", "virtual")
+    made.info = control.ClusterInfo("web", 1, "web-iscsi", "", "", has_own_time=True)
     made._cluster = SimpleNamespace(clock=FakeClock())
     assert made._step(25.5, made._end.is_set) == 25.5
     wait = made._cluster.clock.sleep
@@ -172,7 +172,7 @@ def test_who_asked_and_left_is_noticed():
         assert handler._has_left()
 
 
-def up_process(tmp_path: Path, what: str) -> tuple[subprocess.Popen, control.Standing]:
+def up_process(tmp_path: Path, what: str) -> tuple[subprocess.Popen, control.ClusterInfo]:
     """``fenceline up`` in a process of its own, until its supervisor is coming up."""
     script = (
         "import json, sys; sys.path.insert(0, sys.argv[1])\n"
@@ -193,8 +193,8 @@ def up_process(tmp_path: Path, what: str) -> tuple[subprocess.Popen, control.Sta
         {"name": wanted.name, "topology": wanted.topology, "run": wanted.run, "driver": "uml"}, child.stdin
     )
     child.stdin.close()
-    eventually(lambda: control.living() and (Path(wanted.run) / "consoles").exists(), "it to come up")
-    return child, control.living()[0]
+    eventually(lambda: control.running_clusters() and (Path(wanted.run) / "consoles").exists(), "it to come up")
+    return child, control.running_clusters()[0]
 
 
 def test_ctrl_c_during_up_takes_everything_down(tmp_path, state):
@@ -218,7 +218,7 @@ def test_a_killed_up_takes_everything_down_too(tmp_path, state):
 def test_who_asks_while_it_comes_up_is_told_to_wait(tmp_path):
     child, entry = up_process(tmp_path, "slow")
     with pytest.raises(control.ControlError, match="still coming up"):
-        control.ask(entry, "status")
+        control.request(entry, "status")
     child.send_signal(signal.SIGINT)
     child.wait(PATIENCE)
     eventually(lambda: is_gone(entry.pid), "the supervisor to end")
@@ -226,7 +226,7 @@ def test_who_asks_while_it_comes_up_is_told_to_wait(tmp_path):
 
 def test_what_cannot_be_removed_is_said(tmp_path):
     entry = brought_up(tmp_path, what="stuck")
-    assert control.ask(entry, "down")["problems"] == ["rs-01 survives SIGKILL"]
+    assert control.request(entry, "down")["problems"] == ["rs-01 survives SIGKILL"]
 
 
 def test_two_clusters_need_two_names_and_then_a_choice(tmp_path):
@@ -240,9 +240,9 @@ def test_two_clusters_need_two_names_and_then_a_choice(tmp_path):
     assert control.find("other") == second
     with pytest.raises(control.ControlError, match="no cluster 'x' is up; there are other, web"):
         control.find("x")
-    control.ask(first, "down")
+    control.request(first, "down")
     assert control.find(None) == second
-    control.ask(second, "down")
+    control.request(second, "down")
     with pytest.raises(control.ControlError, match="no cluster is up; bring one up: fenceline up"):
         control.find(None)
 
@@ -256,7 +256,7 @@ def shared(tmp_path_factory):
     yield folder, entry
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("FENCELINE_STATE", str(folder))
-        control.ask(entry, "down")
+        control.request(entry, "down")
 
 
 class TestRequests:
@@ -267,17 +267,17 @@ class TestRequests:
         folder, entry = shared
         monkeypatch.setenv("FENCELINE_STATE", str(folder))
         yield entry
-        with suppress(control.Refused):
-            control.ask(entry, "heal", fault="all")
+        with suppress(control.RequestFailedError):
+            control.request(entry, "heal", fault="all")
 
-    def events_of(self, entry: control.Standing) -> list[str]:
+    def events_of(self, entry: control.ClusterInfo) -> list[str]:
         """Those in the file, once its writer has caught up."""
-        path, count = Path(entry.run) / "events.jsonl", control.ask(entry, "status")["events"]
+        path, count = Path(entry.run) / "events.jsonl", control.request(entry, "status")["events"]
         eventually(lambda: path.read_text().count("\n") >= count)
         return [json.loads(line)["kind"] for line in path.read_text().splitlines()]
 
     def test_status(self, entry):
-        found = control.ask(entry, "status")
+        found = control.request(entry, "status")
         assert (found["quorate"], found["coordinator"], found["last_outage"]) == (True, "rs-01", None)
         assert [node["power"] for node in found["nodes"]] == ["on", "on", "on"]
         assert found["services"] == [
@@ -293,20 +293,20 @@ class TestRequests:
         ]
 
     def test_a_fault_lives_from_inject_to_heal(self, entry):
-        done = control.ask(entry, "inject", fault="itch", parameters={"node": "rs-01"})
+        done = control.request(entry, "inject", fault="itch", parameters={"node": "rs-01"})
         first = done["id"]
         assert (done["evidence"], done["healed"]) == ({"itching": True}, False)
-        assert [fault["id"] for fault in control.ask(entry, "status")["faults"]] == [first]
-        control.ask(entry, "inject", fault="itch", parameters={"node": "rs-02"})
-        assert [fault["id"] for fault in control.ask(entry, "heal", fault=str(first))] == [first]
-        assert [fault["id"] for fault in control.ask(entry, "heal", fault="itch")] == [first + 1]
-        assert control.ask(entry, "heal", fault="all") == []
+        assert [fault["id"] for fault in control.request(entry, "status")["faults"]] == [first]
+        control.request(entry, "inject", fault="itch", parameters={"node": "rs-02"})
+        assert [fault["id"] for fault in control.request(entry, "heal", fault=str(first))] == [first]
+        assert [fault["id"] for fault in control.request(entry, "heal", fault="itch")] == [first + 1]
+        assert control.request(entry, "heal", fault="all") == []
         assert "fault.healed" in self.events_of(entry)
 
     def test_an_unconfirmed_fault_is_refused_and_stays_to_be_healed(self, entry):
-        with pytest.raises(control.Refused, match="took no effect: san-01 does not feel it"):
-            control.ask(entry, "inject", fault="itch", parameters={"node": "san-01"})
-        assert control.ask(entry, "status")["faults"][0]["evidence"] is None
+        with pytest.raises(control.RequestFailedError, match="took no effect: san-01 does not feel it"):
+            control.request(entry, "inject", fault="itch", parameters={"node": "san-01"})
+        assert control.request(entry, "status")["faults"][0]["evidence"] is None
 
     @pytest.mark.parametrize(
         ("fault", "parameters", "error"),
@@ -331,44 +331,44 @@ class TestRequests:
     )
     def test_a_slip_of_the_pen_is_refused_before_it_is_in_the_log(self, entry, fault, parameters, error):
         before = self.events_of(entry).count("fault.begin")
-        with pytest.raises(control.Refused, match=error):
-            control.ask(entry, "inject", fault=fault, parameters=parameters)
+        with pytest.raises(control.RequestFailedError, match=error):
+            control.request(entry, "inject", fault=fault, parameters=parameters)
         assert self.events_of(entry).count("fault.begin") == before
 
     def test_nonsense_does_not_end_it(self, entry, state):
-        with pytest.raises(control.Refused, match="not a request"):
-            control.ask(entry, "explode")
-        with pytest.raises(control.Refused, match="TypeError"):
-            control.ask(entry, "heal", wrong=1)
+        with pytest.raises(control.RequestFailedError, match="not a request"):
+            control.request(entry, "explode")
+        with pytest.raises(control.RequestFailedError, match="TypeError"):
+            control.request(entry, "heal", wrong=1)
         for text in (b"\n", b"[1]\n", b"{half", b"\xff\xfe\n"):
             with socket.socket(socket.AF_UNIX) as sock, control._short_path("web") as path:
                 sock.connect(path)
                 sock.sendall(text)
                 sock.shutdown(socket.SHUT_WR)
                 assert sock.recv(100) == b""
-        assert control.ask(entry, "status")["name"] == "web"
+        assert control.request(entry, "status")["name"] == "web"
 
     def test_a_status_is_told_while_somebody_says_nothing(self, entry):
         with socket.socket(socket.AF_UNIX) as silent, control._short_path("web") as path:
             silent.connect(path)
-            assert control.ask(entry, "status", within=9)["name"] == "web"
+            assert control.request(entry, "status", timeout_s=9)["name"] == "web"
 
 
 def test_what_cannot_be_healed_is_said(tmp_path):
     entry = brought_up(tmp_path)
-    control.ask(entry, "inject", fault="itch", parameters={"node": "rs-01", "seconds": 600})
-    with pytest.raises(control.Refused, match=r"could not be healed: itch \(fault 1\): it goes on"):
-        control.ask(entry, "heal", fault="all")
-    with pytest.raises(control.Refused, match=r"no fault 7 is in force; there are: 1 \(itch\)"):
-        control.ask(entry, "heal", fault="7")
-    with pytest.raises(control.Refused, match=r"no fault hang is in force; there are: 1 \(itch\)"):
-        control.ask(entry, "heal", fault="hang")
+    control.request(entry, "inject", fault="itch", parameters={"node": "rs-01", "seconds": 600})
+    with pytest.raises(control.RequestFailedError, match=r"could not be healed: itch \(fault 1\): it goes on"):
+        control.request(entry, "heal", fault="all")
+    with pytest.raises(control.RequestFailedError, match=r"no fault 7 is in force; there are: 1 \(itch\)"):
+        control.request(entry, "heal", fault="7")
+    with pytest.raises(control.RequestFailedError, match=r"no fault hang is in force; there are: 1 \(itch\)"):
+        control.request(entry, "heal", fault="hang")
 
 
 def test_everybody_who_asks_for_the_end_is_answered(tmp_path):
     entry = brought_up(tmp_path, "twice")
     results = []
-    threads = [threading.Thread(target=lambda: results.append(control.ask(entry, "down"))) for _ in range(2)]
+    threads = [threading.Thread(target=lambda: results.append(control.request(entry, "down"))) for _ in range(2)]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -379,4 +379,4 @@ def test_everybody_who_asks_for_the_end_is_answered(tmp_path):
 @pytest.mark.parametrize("name", ["", "a/b", "../x", "a" * 32, "-x", "a\n"])
 def test_a_name_that_is_no_name_is_refused(name):
     with pytest.raises(control.ControlError, match="can't name a cluster"):
-        control.HeldName(name)
+        control.NameLock(name)

@@ -15,10 +15,10 @@ from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.session import CommandLine
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.observe.log import EventLog
-from fenceline.replay.course import Course
-from fenceline.replay.halt import Halt, NoMoment, Over, StopAt, parse_moment
+from fenceline.replay.comparison import TraceComparison
+from fenceline.replay.debugger import Debugger, BreakpointError, QuitReplay, Breakpoint, parse_breakpoint
 from fenceline.replay.prompt import Prompt
-from fenceline.replay.saved import NotRepeatable, differences, feature_file, load_saved
+from fenceline.replay.saved_run import NotReplayableError, differences, feature_file, load_saved
 from fenceline.scenario import run as run_module
 
 
@@ -62,7 +62,7 @@ def stops(lines, moment, then=(), odd=0.5):
         seen.append((halt.now_ns / 1e9, halt.course.count))
         if left:
             left.pop(0)(halt)
-    halt = Halt(lines, moment, look)
+    halt = Debugger(lines, moment, look)
     halt.watch(game)
     game.play()
     return halt, seen
@@ -70,39 +70,39 @@ def stops(lines, moment, then=(), odd=0.5):
 
 def test_it_stops_at_a_time_and_at_an_event_and_the_course_is_the_same(lines):
     assert len(lines) == 8
-    halt, seen = stops(lines, parse_moment("2.25s"), [lambda halt: halt.until(parse_moment("event 6"))])
+    halt, seen = stops(lines, parse_breakpoint("2.25s"), [lambda halt: halt.until(parse_breakpoint("event 6"))])
     assert seen == [(2.25, 4), (3.0, 6)]
-    assert halt.stopped == 2 and halt.course.departure == "" and halt.course.is_over
+    assert halt.stopped == 2 and halt.course.divergence == "" and halt.course.is_over
     assert "the same 8 events" in halt.course.told
 
 
 def test_where_it_departs_is_said(lines):
-    halt, seen = stops(lines, StopAt(number=3), odd=0.6)
+    halt, seen = stops(lines, Breakpoint(number=3), odd=0.6)
     assert seen == [(1.6, 3)]
-    assert halt.course.departure.startswith("event 3 departs") and '"t_ns":1500000000' in halt.course.departure
-    assert halt.course.told == halt.course.departure
+    assert halt.course.divergence.startswith("event 3 departs") and '"t_ns":1500000000' in halt.course.divergence
+    assert halt.course.told == halt.course.divergence
 
 
 def test_a_moment_that_never_comes_does_not_stop_it(lines):
-    assert stops(lines, StopAt(t_ns=10**12))[1] == []
+    assert stops(lines, Breakpoint(t_ns=10**12))[1] == []
 
 
 def test_what_is_past_can_not_be_waited_for(lines):
     def back(halt):
-        with pytest.raises(NoMoment, match=r"1\.000000000 s is past: it is 2\.250000000 s, after event 4"):
-            halt.until(StopAt(t_ns=10**9))
-        with pytest.raises(NoMoment):
-            halt.until(StopAt(number=4))
-    stops(lines, parse_moment("2.25s"), [back])
+        with pytest.raises(BreakpointError, match=r"1\.000000000 s is past: it is 2\.250000000 s, after event 4"):
+            halt.until(Breakpoint(t_ns=10**9))
+        with pytest.raises(BreakpointError):
+            halt.until(Breakpoint(number=4))
+    stops(lines, parse_breakpoint("2.25s"), [back])
 
 
 def test_who_has_seen_enough_ends_it_from_any_thread(lines):
     game = Game()
 
     def enough(halt):
-        raise Over
-    Halt(lines, StopAt(number=3), enough).watch(game)
-    with pytest.raises(Over):
+        raise QuitReplay
+    Debugger(lines, Breakpoint(number=3), enough).watch(game)
+    with pytest.raises(QuitReplay):
         game.play()
     assert game.clock.now() == 1.5
     game.clock.end()
@@ -110,17 +110,17 @@ def test_who_has_seen_enough_ends_it_from_any_thread(lines):
 
 @pytest.mark.parametrize("words", ["soon", "event 0", "event", ""])
 def test_words_that_are_no_moment(words):
-    with pytest.raises(NoMoment, match=r"say 12\.3456s, or 'event 120'"):
-        parse_moment(words)
+    with pytest.raises(BreakpointError, match=r"say 12\.3456s, or 'event 120'"):
+        parse_breakpoint(words)
 
 
 def test_what_comes_before_the_run_or_after_its_end_is_not_its(lines):
-    game, course = Game(), Course(lines)
-    game.log.listeners.append(course.take)
+    game, course = Game(), TraceComparison(lines)
+    game.log.listeners.append(course.add_event)
     game.log.record("scenario", None, "step")
     game.play()
     game.log.record("scenario", None, "step")
-    assert course.count == 8 and course.departure == ""
+    assert course.count == 8 and course.divergence == ""
 
 
 # -- the prompt ------------------------------------------------------------------------------------------------------
@@ -154,11 +154,11 @@ def prompted(lines, *typed):
     game.cluster = SimpleNamespace(clock=game.clock, machines={
         "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=4711, line=shell.line),
         "rs-02": SimpleNamespace(power=lambda: Power.OFF, pid=None, line=None)})
-    halt = Halt(lines, parse_moment("2.25s"), Prompt(read, said.append))
+    halt = Debugger(lines, parse_breakpoint("2.25s"), Prompt(read, said.append))
     halt.watch(game)
     try:
         game.play()
-    except Over:
+    except QuitReplay:
         game.clock.end()
     return halt, shell, "\n".join(said)
 
@@ -181,7 +181,7 @@ def test_a_machine_is_asked_while_nobody_else_goes_on(lines, tmp_path):
                            ("id", None), ("hang", None)]
     assert "hello\nexit status 1" in said and (tmp_path / "x").read_bytes() == b"hello\n"
     assert "not the saved run any more" in said and "`hang` did not end within 30 s" in said
-    assert not halt.course.departure and halt.machines.took == 5 * 10**6 + 30 * 10**9
+    assert not halt.course.divergence and halt.machines.took == 5 * 10**6 + 30 * 10**9
 
 
 @pytest.mark.parametrize(("typed", "said"), [
@@ -202,7 +202,7 @@ def test_a_machine_that_serves_no_line_yet_is_said(lines):
         with pytest.raises(MachineError, match="does not serve its command line at this moment"):
             halt.machines.run("rs-01", "id")
         found.append(True)
-    halt = Halt(lines, StopAt(number=2), look)
+    halt = Debugger(lines, Breakpoint(number=2), look)
     halt.watch(game)
     game.play()
     assert found
@@ -241,24 +241,24 @@ def test_what_differs_is_said(folder, facts, said):
 
 
 def test_a_run_in_real_time_can_not_be_had_again(folder):
-    with pytest.raises(NotRepeatable, match="of the driver uml: only a run in virtual time"):
+    with pytest.raises(NotReplayableError, match="of the driver uml: only a run in virtual time"):
         load_saved(folder(driver_used="uml"))
 
 
 def test_a_run_on_a_cluster_that_had_been_used_can_not(folder):
-    with pytest.raises(NotRepeatable, match="other scenarios had used its cluster"):
+    with pytest.raises(NotReplayableError, match="other scenarios had used its cluster"):
         load_saved(folder(reused=True))
 
 
 def test_a_run_that_does_not_say_its_code_can_not(folder):
     path = folder()
     (path / "run.json").write_text('{"driver_used": "virtual"}')
-    with pytest.raises(NotRepeatable, match="does not say by which code"):
+    with pytest.raises(NotReplayableError, match="does not say by which code"):
         load_saved(path)
 
 
 def test_no_run_at_all(tmp_path):
-    with pytest.raises(NotRepeatable, match="no saved run"):
+    with pytest.raises(NotReplayableError, match="no saved run"):
         load_saved(tmp_path)
 
 

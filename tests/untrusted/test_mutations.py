@@ -23,7 +23,7 @@ from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check_schedule, dump_schedule, topology_of
-from fenceline.cli.commands.chaos import schedule_in
+from fenceline.cli.commands.chaos import load_schedule_or_run
 from fenceline.cluster.access import write_access
 from fenceline.cluster.builder import MachinePlan, Secrets
 from fenceline.core.errors import FencelineError
@@ -230,7 +230,7 @@ def use_topology(file, output):
 
 
 def use_schedule(file, output):
-    schedule = schedule_in(str(file))
+    schedule = load_schedule_or_run(str(file))
     topology = topology_of(schedule)
     check_schedule(schedule, topology, str(file))
     Run.new_folder(output, f"{schedule.profile} {topology.name}")

@@ -1,5 +1,7 @@
-"""The command ``fenceline``: its errors. Its words are in ``fenceline.cli.arguments``, what it does in
-``fenceline.cli.commands``."""
+"""The ``fenceline`` command.
+
+``arguments`` defines each subcommand's options, and ``commands`` implements it. This module turns errors into messages.
+"""
 
 from __future__ import annotations
 
@@ -14,21 +16,19 @@ from fenceline.core import trust
 from fenceline.core.errors import FencelineError
 
 _EPILOG = """\
-exit status: 0 done; 1 it could not be done; 2 wrong usage, or a bad topology or run folder; 130 interrupted.
-`fenceline judge` has its own: see there. Set FENCELINE_DEBUG=1 for the traceback of a mistake in Fenceline.
+exit status: 0 success; 1 failure; 2 wrong usage, or a bad topology or run folder; 130 interrupted.
+Some commands have their own: see their --help. FENCELINE_DEBUG=1 shows the traceback of an internal error.
 """
 
 
 def make_parser() -> argparse.ArgumentParser:
-    """The parser of ``fenceline``; the chosen command is ``run`` in what it returns."""
+    """Return the parser of ``fenceline``. In its result, ``run`` is the function of the chosen command."""
     parser = argparse.ArgumentParser(
         prog="fenceline",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
-        description="Chaos and acceptance tests for high-availability clusters, on real machines.\n"
-        "`pytest features/` runs the tests; this command is for the host, for clusters to\n"
-        "try things on, and for saved runs.",
+        description="Chaos and acceptance tests for high-availability clusters, on real machines.\n" "`pytest features/` runs the scenarios. This command sets up the host, starts clusters\n" "for experiments, checks configurations, and analyses saved runs.",
     )
     trust.add_options(parser.add_argument_group("trust options, before or after any command").add_argument)
     commands = Commands(parser, "command_name")
@@ -52,21 +52,21 @@ def make_parser() -> argparse.ArgumentParser:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Runs ``fenceline`` with ``argv``; returns its exit status. Never shows a traceback unless asked to."""
+    """Run ``fenceline`` with ``argv``, and return its exit status. A traceback is shown only with FENCELINE_DEBUG."""
     args = argparse.Namespace()
     try:
-        args = make_parser().parse_args(argv)  # asks the plug-ins for their drivers
+        args = make_parser().parse_args(argv)  # This loads the plug-ins, for their drivers.
         trust.grant_options(args)
         if argv is None and getattr(args, "makes_network", False):
-            _as_root_of_its_own(args)
+            _enter_user_namespace(args)
         status = args.run(args)
-        print(end="", flush=True)  # there may be no stdout at all
+        print(end="", flush=True)  # Unlike sys.stdout.flush(), this works without a stdout.
         return status
     except KeyboardInterrupt:
         print("fenceline: interrupted", file=sys.stderr)
         return 130
     except BrokenPipeError:
-        # the reader (head, less) has what it wants; Python must not complain at its end either
+        # The reader, such as head, has left. Keep Python from complaining when it flushes at exit.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 141
     except Exception as error:
@@ -77,8 +77,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         return max(status, 2) if getattr(args, "answers", False) else status
 
 
-def _as_root_of_its_own(args: argparse.Namespace) -> None:
-    """An ordinary user's command goes on as root of a user namespace, unless its machines need no network here."""
+def _enter_user_namespace(args: argparse.Namespace) -> None:
+    """Restart an ordinary user's command as root of a user namespace, if its driver needs host networking."""
     from fenceline.host import rootless
     from fenceline.machines.drivers import needs_network
 
@@ -87,7 +87,7 @@ def _as_root_of_its_own(args: argparse.Namespace) -> None:
 
 
 def _explain(error: Exception) -> tuple[str, int]:
-    """The words and the exit status for ``error``."""
+    """Return the message and the exit status for ``error``."""
     from fenceline.model.load import TopologyError
 
     if isinstance(error, FencelineError):
@@ -97,4 +97,4 @@ def _explain(error: Exception) -> tuple[str, int]:
         return str(error), 2
     if isinstance(error, OSError):
         return f"{error.filename or 'the system'}: {error.strerror or error}", 1
-    return (f"a mistake in Fenceline: {type(error).__name__}: {error} (FENCELINE_DEBUG=1 shows where)", 1)
+    return (f"internal error: {type(error).__name__}: {error} (FENCELINE_DEBUG=1 shows the traceback)", 1)

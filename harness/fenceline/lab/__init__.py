@@ -1,0 +1,1 @@
+"""Clusters that ``fenceline up`` leaves running in the background, each under a supervisor process."""

@@ -1,10 +1,11 @@
-"""Clusters that ``fenceline up`` left standing: how they are found again, and how one talks to them.
+"""Finds the clusters of ``fenceline up``, and sends requests to their supervisors.
 
-Each has a supervisor process. It holds the lock of ``NAME.lock`` in the state folder's ``clusters/`` for as
-long as it lives: a name whose lock is free belongs to the dead, whatever files it left. ``NAME.json`` says
-what it is, ``NAME.sock`` (mode 0600) is where it listens. The protocol is one JSON line for the request,
-{"op": ..., ...}, and one for the reply: {"ok": true, "result": ...}, or {"ok": false, "error": ...,
-"detail": ...}.
+Each cluster has three files in ``clusters/`` of the state folder. Its supervisor holds a lock on ``NAME.lock`` for as
+long as it lives, so a free lock marks leftovers. ``NAME.json`` describes the cluster, and ``NAME.sock`` (mode 0600)
+accepts requests.
+
+A request is one line of JSON: {"op": ..., ...}. So is the reply: {"ok": true, "result": ...} or {"ok": false, "error":
+..., "detail": ...}.
 """
 
 from __future__ import annotations
@@ -27,10 +28,10 @@ from fenceline.journal.journal import state_dir
 from fenceline.host.process import send
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9-]{0,30}")
-#: Bytes that a request or a reply may have: a status is a few kilobytes.
-LARGEST = 4 * 2**20
-#: Clients that may wait to be accepted.
-QUEUE = 16
+#: The limit for a request or a reply. A status has a few kilobytes.
+MAX_MESSAGE_BYTES = 4 * 2**20
+#: How many connections may wait to be accepted.
+BACKLOG = 16
 _SUFFIXES = (".sock", ".json", ".lock")
 
 
@@ -38,15 +39,22 @@ class ControlError(FencelineError):
     """There is no such cluster, or its supervisor does not answer."""
 
 
-class Refused(FencelineError):
-    """The supervisor could not do what it was asked."""
+class RequestFailedError(FencelineError):
+    """The supervisor could not carry out the request."""
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
-    """A cluster of a living supervisor. ``run`` is its run folder, ``folder`` its scratch folder with the
-    SSH key; ``namespace`` and ``folder`` are empty while it is coming up.
-    ``has_own_time``: it is in virtual time, which goes on only while something is asked of it."""
+class ClusterInfo:
+    """Describes a running cluster. The field names are the keys of ``NAME.json``.
+
+    Attributes:
+        pid: The supervisor's process id.
+        run: The run folder.
+        since: When it was started, as ISO time.
+        namespace: Its network namespace. Empty until it is ready.
+        folder: Its scratch folder, which has the SSH key. Empty until it is ready.
+        has_own_time: Whether it runs in virtual time, which advances only during a request.
+    """
 
     name: str
     pid: int
@@ -62,27 +70,27 @@ class Standing:
 
 
 def clusters_dir() -> Path:
-    """Where supervisors are found."""
+    """Return the folder with the supervisors' locks and sockets."""
     return state_dir() / "clusters"
 
 
 def checked_name(name: str) -> str:
-    """``name``, if a cluster can be called so.
+    """Return ``name`` if it is a valid cluster name.
 
     Raises:
-        ControlError: it can't.
+        ControlError: If it is not.
     """
     if not NAME.fullmatch(name):
-        raise ControlError(f"{name!r} can't name a cluster: letters, digits and -, at most 31 characters")
+        raise ControlError(f"{name!r} is not a valid cluster name: use letters, digits and -, at most 31 characters")
     return name
 
 
-class HeldName:
-    """The name of a cluster, ours for as long as this process lives or until ``release``.
+class NameLock:
+    """Reserves a cluster name until ``release`` is called or this process ends.
 
     Raises:
-        ControlError: a cluster of this name is up already, or none can have it.
-        HostError: the state folder can't be written.
+        ControlError: If the name is invalid or in use.
+        HostError: If the state folder cannot be written.
     """
 
     def __init__(self, name: str) -> None:
@@ -90,23 +98,23 @@ class HeldName:
         self._fd = -1
         try:
             clusters_dir().mkdir(parents=True, exist_ok=True, mode=0o700)
-            self._take()
+            self._acquire()
         except OSError as error:
             raise HostError(
                 f"{clusters_dir()}: {error.strerror}; free space there or set FENCELINE_STATE to a "
                 "folder that can be written"
             ) from error
 
-    def _take(self) -> None:
+    def _acquire(self) -> None:
         path = _file(self.name, ".lock")
-        # whoever looks whether we are alive holds the lock for microseconds: one refusal proves nothing
+        # A liveness check holds the lock for a moment too, so one failure proves nothing.
         for _ in range(20):
             fd = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
             if not lock.try_lock(fd):
                 os.close(fd)
                 HOST_CLOCK.sleep(0.01)
                 continue
-            # the one before us may have removed the file between our open and our lock
+            # The previous owner may have removed the file between our open and our lock.
             with contextlib.suppress(FileNotFoundError):
                 if os.fstat(fd).st_ino == path.stat().st_ino:
                     self._fd = fd
@@ -118,24 +126,24 @@ class HeldName:
             f"that one down: fenceline down {self.name}"
         )
 
-    def publish(self, entry: Standing) -> None:
-        """Makes ``entry`` what others find under this name."""
+    def publish(self, info: ClusterInfo) -> None:
+        """Write ``info`` where other processes find it."""
         draft = _file(self.name, ".new")
-        draft.write_text(json.dumps(asdict(entry)) + "\n")
+        draft.write_text(json.dumps(asdict(info)) + "\n")
         draft.replace(_file(self.name, ".json"))
 
     def listen(self) -> socket.socket:
-        """The socket that answers for this name."""
+        """Return a listening socket for this cluster's requests."""
         sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        # before bind: there is no moment at which others could connect
+        # Set the mode before bind, so that other users can never connect.
         os.fchmod(sock.fileno(), 0o600)
         with _short_path(self.name) as path:
             sock.bind(path)
-        sock.listen(QUEUE)
+        sock.listen(BACKLOG)
         return sock
 
     def release(self) -> None:
-        """Gives the name up. May be repeated."""
+        """Give up the name. This may be repeated."""
         if self._fd >= 0:
             _remove(self.name)
             os.close(self._fd)
@@ -153,7 +161,7 @@ def _remove(name: str) -> None:
 
 @contextlib.contextmanager
 def _short_path(name: str) -> Iterator[str]:
-    """A path to the socket that is never too long for one (108 bytes), wherever the state folder is."""
+    """Yield a path to the socket that fits the limit of 108 bytes (unix(7)), wherever the state folder is."""
     fd = os.open(clusters_dir(), os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield f"/proc/self/fd/{fd}/{name}.sock"
@@ -163,7 +171,7 @@ def _short_path(name: str) -> Iterator[str]:
 
 @contextlib.contextmanager
 def _if_dead(name: str) -> Iterator[bool]:
-    """Whether no supervisor holds ``name``; while True, none can take it."""
+    """Yield whether no supervisor holds ``name``. If so, none can take it until the block ends."""
     try:
         fd = os.open(_file(name, ".lock"), os.O_RDWR | os.O_CLOEXEC)
     except FileNotFoundError:
@@ -175,39 +183,38 @@ def _if_dead(name: str) -> Iterator[bool]:
         os.close(fd)
 
 
-def living() -> list[Standing]:
-    """The clusters whose supervisor lives, by name; also those that are coming up."""
-    found = []
+def running_clusters() -> list[ClusterInfo]:
+    """Return the clusters whose supervisor is alive, sorted by name. This includes those that are still starting."""
+    clusters = []
     for path in sorted(clusters_dir().glob("*.json")):
         with _if_dead(path.stem) as dead:
             if not dead:
                 with contextlib.suppress(OSError, ValueError, TypeError):
-                    found.append(Standing(**json.loads(path.read_text())))
-    return found
+                    clusters.append(ClusterInfo(**json.loads(path.read_text())))
+    return clusters
 
 
-def stop_coming_up(entry: Standing) -> None:
-    """SIGTERM to the supervisor of ``entry``, as long as the name is its."""
-    def lives() -> bool:
-        with _if_dead(entry.name) as dead:
+def stop_starting_cluster(info: ClusterInfo) -> None:
+    """Send SIGTERM to the cluster's supervisor, provided that it still holds the name."""
+    def is_alive() -> bool:
+        with _if_dead(info.name) as dead:
             return not dead
-    send(entry.pid, signal.SIGTERM, lives)
+    send(info.pid, signal.SIGTERM, is_alive)
 
 
 def dead_names() -> list[str]:
-    """Names that supervisors left which were killed."""
+    """Return the names of the clusters whose supervisor was killed."""
     names = {path.stem for suffix in _SUFFIXES for path in clusters_dir().glob(f"*{suffix}")}
-    found = []
+    dead_ones = []
     for name in sorted(names):
         with _if_dead(name) as dead:
             if dead:
-                found.append(name)
-    return found
+                dead_ones.append(name)
+    return dead_ones
 
 
 def remove_dead() -> list[str]:
-    """Removes what killed supervisors left in the state folder; returns their names. Their machines are the
-    journals' matter."""
+    """Remove the locks and sockets of killed supervisors, and return their names. ``reap`` removes their machines."""
     removed = []
     for name in dead_names():
         with _if_dead(name) as dead:
@@ -217,100 +224,100 @@ def remove_dead() -> list[str]:
     return removed
 
 
-def find(name: str | None, node: str | None = None) -> Standing:
-    """The cluster ``name`` (or id); without one, the only one that is up, or the only one with this ``node``.
+def find(name: str | None, node: str | None = None) -> ClusterInfo:
+    """Return the cluster with this name or id. Without one, return the only cluster, or the only one that has ``node``.
 
     Raises:
-        ControlError: there is none, or more than one.
+        ControlError: If there is none, or more than one.
     """
-    entries = living()
+    clusters = running_clusters()
     if name is not None:
-        chosen = [entry for entry in entries if name in (entry.name, entry.id)]
-        if not chosen:
-            raise ControlError(f"no cluster {name!r} is up; {_there_are(entries)}")
+        matches = [info for info in clusters if name in (info.name, info.id)]
+        if not matches:
+            raise ControlError(f"no cluster {name!r} is up; {_hint(clusters)}")
     else:
-        chosen = entries
-        if not chosen:
-            raise ControlError(f"no cluster is up; {_there_are([])}")
-        if len(chosen) > 1 and node is not None:
-            chosen = [entry for entry in chosen if node in nodes_of(entry)] or chosen
-        if len(chosen) > 1:
+        matches = clusters
+        if not matches:
+            raise ControlError(f"no cluster is up; {_hint([])}")
+        if len(matches) > 1 and node is not None:
+            matches = [info for info in matches if node in nodes_of(info)] or matches
+        if len(matches) > 1:
             raise ControlError(
-                f"{len(chosen)} clusters are up, say which: {', '.join(e.name for e in chosen)}"
+                f"{len(matches)} clusters are up; name one of them: {', '.join(e.name for e in matches)}"
             )
-    return chosen[0]
+    return matches[0]
 
 
-def _there_are(entries: list[Standing]) -> str:
-    if entries:
-        return f"there are {', '.join(entry.name for entry in entries)}"
+def _hint(clusters: list[ClusterInfo]) -> str:
+    if clusters:
+        return f"there are {', '.join(info.name for info in clusters)}"
     dead = dead_names()
     if dead:
         return f"the supervisor of {', '.join(dead)} was killed: remove what it left with `fenceline reap`"
     return "bring one up: fenceline up TOPOLOGY"
 
 
-def nodes_of(entry: Standing) -> tuple[str, ...]:
-    """The machines of a cluster, from its run folder."""
+def nodes_of(info: ClusterInfo) -> tuple[str, ...]:
+    """Return the names of the cluster's machines, from its run folder."""
     from fenceline.model.load import load_run_topology
 
-    return tuple(load_run_topology(Path(entry.run)).nodes)
+    return tuple(load_run_topology(Path(info.run)).nodes)
 
 
-def check_node(entry: Standing, nodes: Collection[str], node: str) -> None:
-    """Looks whether ``node`` is one of the ``nodes`` of ``entry``.
+def check_node(info: ClusterInfo, nodes: Collection[str], node: str) -> None:
+    """Check that ``node`` is one of the cluster's ``nodes``.
 
     Raises:
-        ClusterError: it is not; says which there are.
+        ClusterError: If it is not.
     """
     if node not in nodes:
-        raise ClusterError(f"no node {node!r} in {entry.name}; there are {', '.join(nodes)}")
+        raise ClusterError(f"no node {node!r} in {info.name}; there are {', '.join(nodes)}")
 
 
-def ask(entry: Standing, op: str, within: float = 120.0, **arguments: Any) -> Any:
-    """What the supervisor of ``entry`` answers to ``op``.
+def request(info: ClusterInfo, op: str, timeout_s: float = 120.0, **arguments: Any) -> Any:
+    """Send the operation ``op`` to the cluster's supervisor, and return the result.
 
     Raises:
-        Refused: it could not do it, and why.
-        ControlError: it did not answer within ``within`` seconds.
+        RequestFailedError: If the operation failed.
+        ControlError: If the supervisor is unreachable, or did not answer within ``timeout_s``.
     """
-    if not entry.ready:
+    if not info.ready:
         raise ControlError(
-            f"{entry.name} is still coming up; wait for `fenceline up`, or follow it: "
-            f"tail -f {Path(entry.run) / 'supervisor.log'}"
+            f"{info.name} is still coming up; wait for `fenceline up`, or follow it: "
+            f"tail -f {Path(info.run) / 'supervisor.log'}"
         )
     try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock, _short_path(entry.name) as path:
-            sock.settimeout(within)
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock, _short_path(info.name) as path:
+            sock.settimeout(timeout_s)
             sock.connect(path)
             sock.sendall(json.dumps({"op": op, **arguments}).encode() + b"\n")
             line = read_line(sock)
     except TimeoutError as error:
         raise ControlError(
-            f"{entry.name}: no answer within {within:g} s; its log: {Path(entry.run) / 'supervisor.log'}"
+            f"{info.name}: no answer within {timeout_s:g} s; its log: {Path(info.run) / 'supervisor.log'}"
         ) from error
     except OSError as error:
         raise ControlError(
-            f"{entry.name}: its supervisor (pid {entry.pid}) can't be reached: {error.strerror}; "
+            f"{info.name}: its supervisor (pid {info.pid}) can't be reached: {error.strerror}; "
             "if it was killed: fenceline reap"
         ) from error
     if not line:
         raise ControlError(
-            f"{entry.name}: its supervisor (pid {entry.pid}) ended without an answer; "
+            f"{info.name}: its supervisor (pid {info.pid}) ended without an answer; "
             "if it was killed: fenceline reap"
         )
     reply = json.loads(line)
     if not reply["ok"]:
-        raise Refused(reply["error"], reply.get("detail", ""))
+        raise RequestFailedError(reply["error"], reply.get("detail", ""))
     return reply["result"]
 
 
 def read_line(sock: socket.socket) -> bytes:
-    """One line from ``sock``; empty if the other side ended before, or if it is longer than ``LARGEST``."""
+    """Return one line from ``sock``. It is empty if the connection ended first, or the line is too long."""
     chunks = bytearray()
     while not chunks.endswith(b"\n"):
         chunk = sock.recv(65536)
-        if not chunk or len(chunks) > LARGEST:
+        if not chunk or len(chunks) > MAX_MESSAGE_BYTES:
             return b""
         chunks += chunk
     return bytes(chunks)

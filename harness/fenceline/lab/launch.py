@@ -1,7 +1,7 @@
-"""Starting a supervisor: the pipe between ``fenceline up`` and the process that it leaves behind, both ends.
+"""Starts a supervisor, and implements both ends of the pipe on which it reports its progress.
 
-The supervisor says JSON lines: {"say": ...}, and at last {"ready": true} or {"error": ..., "detail": ...}. If
-nobody reads the pipe any more before the cluster is whole, it is taken down again: who waited for it is gone.
+The supervisor writes lines of JSON: {"say": ...}, and finally {"ready": true} or {"error": ..., "detail": ...}. If the
+reader goes away before the cluster is ready, the supervisor removes the cluster.
 """
 
 from __future__ import annotations
@@ -17,15 +17,15 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import ClusterError, FencelineError
-from fenceline.lab.control import Standing, find
+from fenceline.lab.control import ClusterInfo, find
 from fenceline.host.process import send, signal_child
 
 SUPERVISOR = (sys.executable, "-c", "import sys; from fenceline.lab.supervisor import main; sys.exit(main())")
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
-    """What to bring up. ``topology`` as plain data; ``run`` is the run's folder, which exists."""
+class ClusterSpec:
+    """The cluster to start. ``topology`` is plain data, and ``run`` is an existing run folder."""
 
     name: str
     topology: dict[str, Any]
@@ -35,25 +35,25 @@ class Order:
     debs: tuple[str, ...] = ()
 
 
-class Tell:
-    """The pipe to who waits for the cluster; everything is said in the supervisor's own log (stderr) too."""
+class StartupPipe:
+    """The supervisor's end of the pipe. Every message also goes to standard error, which is its log."""
 
     def __init__(self, fd: int) -> None:
-        os.set_inheritable(fd, False)  # a machine that had it would keep ``fenceline up`` waiting
+        os.set_inheritable(fd, False)  # A machine that inherited it would keep ``fenceline up`` waiting.
         self._fd = fd
 
-    def say(self, text: str) -> None:
-        """A line of progress."""
+    def progress(self, text: str) -> None:
+        """Send a line of progress."""
         print(text, file=sys.stderr, flush=True)
         self._send({"say": text})
 
     def ready(self) -> None:
-        """The cluster is whole."""
+        """Report that the cluster is ready, and close the pipe."""
         self._send({"ready": True})
         self.close()
 
     def error(self, message: str, detail: str = "") -> None:
-        """It did not come up."""
+        """Report that the cluster did not start, and close the pipe."""
         print(f"{message}\n{detail}", file=sys.stderr, flush=True)
         self._send({"error": message, "detail": detail})
         self.close()
@@ -65,26 +65,27 @@ class Tell:
             os.write(self._fd, (json.dumps(line) + "\n").encode())
         except BrokenPipeError:
             self.close()
-            send(os.getpid(), signal.SIGTERM, lambda: True)  # to the process, as its main thread may wait
+            # Signal the process, because its main thread may be blocked.
+            send(os.getpid(), signal.SIGTERM, lambda: True)
 
     def close(self) -> None:
-        """No more is said but in the log."""
+        """Close the pipe. Later messages go only to the log."""
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1
 
 
-def launch(order: Order, say: Callable[[str], None], command: Sequence[str] = SUPERVISOR) -> Standing:
-    """A cluster in the background, whole when this returns.
+def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequence[str] = SUPERVISOR) -> ClusterInfo:
+    """Start a cluster in the background, and return when it is ready.
 
     Raises:
-        FencelineError: it did not come up; nothing is left of it.
-        KeyboardInterrupt: it has been taken down again.
+        FencelineError: If it did not start. Nothing is left of it.
+        KeyboardInterrupt: After the cluster has been removed again.
     """
     read_end, write_end = os.pipe()
-    log = Path(order.run) / "supervisor.log"
+    log = Path(spec.run) / "supervisor.log"
     with log.open("ab") as out:
-        # a session of its own: the terminal's Ctrl-C and its end are for us to pass on
+        # In its own session, it gets no signal from the terminal. We forward Ctrl-C ourselves.
         child = subprocess.Popen(
             [*command, str(write_end)],
             stdin=subprocess.PIPE,
@@ -96,27 +97,27 @@ def launch(order: Order, say: Callable[[str], None], command: Sequence[str] = SU
     os.close(write_end)
     with os.fdopen(read_end, encoding="utf-8") as lines:
         try:
-            child.stdin.write(json.dumps(asdict(order)).encode())
+            child.stdin.write(json.dumps(asdict(spec)).encode())
             child.stdin.close()
-            _follow(lines, child, say, log)
+            _follow(lines, child, log_progress, log)
         except BrokenPipeError as error:
             raise ClusterError(f"the supervisor ended at once; its log: {log}") from error
         except KeyboardInterrupt:
-            _take_back(lines, child, say)
+            _abort(lines, child, log_progress)
             raise
-    return find(order.name)
+    return find(spec.name)
 
 
-def _follow(lines: Iterable[str], child: subprocess.Popen, say: Callable[[str], None], log: Path) -> None:
+def _follow(lines: Iterable[str], child: subprocess.Popen, log_progress: Callable[[str], None], log: Path) -> None:
     for line in lines:
-        told = json.loads(line)
-        if "say" in told:
-            say(told["say"])
-        elif told.get("ready"):
+        message = json.loads(line)
+        if "say" in message:
+            log_progress(message["say"])
+        elif message.get("ready"):
             return
         else:
             child.wait()
-            raise FencelineError(told["error"], told["detail"])
+            raise FencelineError(message["error"], message["detail"])
     status = child.wait()
     raise ClusterError(
         f"the supervisor ended (exit status {status}) before the cluster was up; its log: {log}; "
@@ -124,13 +125,13 @@ def _follow(lines: Iterable[str], child: subprocess.Popen, say: Callable[[str], 
     )
 
 
-def _take_back(lines: Iterable[str], child: subprocess.Popen, say: Callable[[str], None]) -> None:
-    say("interrupted: taking the cluster down again")
+def _abort(lines: Iterable[str], child: subprocess.Popen, log_progress: Callable[[str], None]) -> None:
+    log_progress("interrupted: taking the cluster down again")
     try:
         signal_child(child, signal.SIGTERM)
         for _ in lines:
-            pass  # a supervisor whose pipe is full could not end
+            pass  # The supervisor could not exit while its pipe is full.
         child.wait()
     except KeyboardInterrupt:
-        say(f"still being taken down by process {child.pid}; if you kill that too: fenceline reap")
+        log_progress(f"still being taken down by process {child.pid}; if you kill that too: fenceline reap")
         raise

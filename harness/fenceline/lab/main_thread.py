@@ -1,4 +1,4 @@
-"""Work for a supervisor's main thread: a world with a time of its own goes on only in threads that it knows."""
+"""Runs requests in the supervisor's main thread, because virtual time advances only in threads that its clock knows."""
 
 from __future__ import annotations
 
@@ -12,38 +12,38 @@ from fenceline.core.errors import ClusterError
 
 
 class MainThread:
-    """Has the main thread do what others ask for, one after the other; between that it waits, and so does its world."""
+    """A queue of work for the main thread. Virtual time stands still while the queue is empty."""
 
     def __init__(self) -> None:
-        self._asked: SimpleQueue[tuple[Future, Callable[[], Any]] | None] = SimpleQueue()
+        self._queue: SimpleQueue[tuple[Future, Callable[[], Any]] | None] = SimpleQueue()
         self._lock = threading.Lock()
         self._is_over = False
 
-    def do(self, work: Callable[[], Any]) -> Any:
-        """What ``work`` returns, or raises, in the main thread.
+    def call(self, work: Callable[[], Any]) -> Any:
+        """Run ``work`` in the main thread, and return its result or raise its exception.
 
         Raises:
-            ClusterError: it has ended.
+            ClusterError: If ``end`` has been called.
         """
-        done: Future = Future()
+        future: Future = Future()
         with self._lock:
             if self._is_over:
                 raise ClusterError("it is being taken down")
-            self._asked.put((done, work))
-        return done.result()
+            self._queue.put((future, work))
+        return future.result()
 
     def serve(self) -> None:
-        """From the main thread: does what is asked for, until ``end``; what was asked before that is still done."""
-        while (asked := self._asked.get()) is not None:
-            done, work = asked
+        """In the main thread: run the queued work until ``end`` is called and the queue is empty."""
+        while (item := self._queue.get()) is not None:
+            future, work = item
             try:
-                done.set_result(work())
+                future.set_result(work())
             except Exception as error:
-                done.set_exception(error)
+                future.set_exception(error)
 
     def end(self) -> None:
-        """Nothing more is done. May be repeated."""
+        """Accept no more work. This may be repeated."""
         with self._lock:
             if not self._is_over:
                 self._is_over = True
-                self._asked.put(None)
+                self._queue.put(None)

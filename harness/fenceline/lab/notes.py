@@ -1,6 +1,6 @@
-"""What somebody else does to a standing cluster, as he says it.
+"""Marks periods in which a person or another tool changes a running cluster.
 
-Between ``begin`` and ``end`` the log has him as a fault that may do anything: the cluster is judged for safety only.
+Such a period is logged as a fault that may do anything, so only the safety invariants are checked in it.
 """
 
 from __future__ import annotations
@@ -17,48 +17,48 @@ _NAME = re.compile(r"\S(.{0,78}\S)?")
 
 
 class Notes:
-    """The notes in the ``log`` of ``cluster``."""
+    """The marked periods in the ``log`` of ``cluster``."""
 
     def __init__(self, cluster: Any, log: EventLog) -> None:
         self._cluster, self._log = cluster, log
         self._lock = threading.Lock()
         self._count = 0
-        self._open: dict[str, str] = {}  # name: the id of its fault
+        self._open: dict[str, str] = {}  # The fault id of each open period, by name.
 
     @property
     def open(self) -> tuple[str, ...]:
-        """Who is at work."""
+        """The names of the periods that have not ended."""
         return tuple(self._open)
 
     def begin(self, name: str) -> None:
-        """``name`` begins.
+        """Start a period called ``name``.
 
         Raises:
-            ClusterError: it can't name anybody, or has begun already.
+            ClusterError: If the name is invalid, or that period has already begun.
         """
         if not _NAME.fullmatch(name):
-            raise ClusterError(f"{name!r} can't name who is at work: 1 to 80 characters, no space at either end")
+            raise ClusterError(f"{name!r} is not a valid name: use 1 to 80 characters, without a space at either end")
         with self._lock:
             if name in self._open:
                 raise ClusterError(f"{name!r} has begun already; end it first: fenceline note end {name!r}")
             self._count += 1
-            told = self._open[name] = f"note {self._count}"
-            self._tell("fault.begin", told, fault=name, targets=[], params={}, outsider=True,
+            fault_id = self._open[name] = f"note {self._count}"
+            self._record("fault.begin", fault_id, fault=name, targets=[], params={}, outsider=True,
                        cost=manual_changes(self._cluster.topology).as_dict())
-            self._tell("fault.injected", told)
-            self._tell("fault.confirmed", told, evidence={"note": "somebody said so"})
+            self._record("fault.injected", fault_id)
+            self._record("fault.confirmed", fault_id, evidence={"note": "somebody said so"})
 
     def end(self, name: str) -> None:
-        """``name`` is done: from now on everything is owed again.
+        """End the period ``name``.
 
         Raises:
-            ClusterError: it has not begun.
+            ClusterError: If it has not begun.
         """
         with self._lock:
-            told = self._open.pop(name, None)
-            if told is None:
-                raise ClusterError(f"{name!r} has not begun; at work: {', '.join(self._open) or 'nobody'}")
-            self._tell("fault.healed", told, evidence={"note": "somebody said so"})
+            fault_id = self._open.pop(name, None)
+            if fault_id is None:
+                raise ClusterError(f"{name!r} has not begun; open notes: {', '.join(self._open) or 'none'}")
+            self._record("fault.healed", fault_id, evidence={"note": "somebody said so"})
 
-    def _tell(self, kind: str, told: str, **data: Any) -> None:
-        self._log.record("fault", None, kind, {"id": told} | data)
+    def _record(self, kind: str, fault_id: str, **data: Any) -> None:
+        self._log.record("fault", None, kind, {"id": fault_id} | data)

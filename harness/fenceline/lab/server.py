@@ -1,4 +1,4 @@
-"""Where a supervisor is asked: a socket, a line of JSON for each request, and one for its answer."""
+"""The supervisor's control socket. Each request and each reply is one line of JSON."""
 
 from __future__ import annotations
 
@@ -12,15 +12,18 @@ from typing import Any
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.wait import Deadline
-from fenceline.lab.control import QUEUE, read_line
+from fenceline.lab.control import BACKLOG, read_line
 
-_REQUEST_WITHIN = 10.0  # s that a client may take to send its one line
-_LAST_WORDS_WITHIN = 3.0  # s that the end waits for its last answers to be written
+_REQUEST_TIMEOUT_S = 10.0  # How long a client may take to send its request.
+_SHUTDOWN_TIMEOUT_S = 3.0  # How long the shutdown waits for the last replies to be written.
 
 
 class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
-    """A thread for each request: a status is told while a fault waits for its confirmation. ``answer`` also gets what
-    says whether who asked has left."""
+    """Serves each request in its own thread, so that ``status`` works while a fault is being confirmed.
+
+    Args:
+        answer: Returns the reply. Its second argument returns whether the client has disconnected.
+    """
 
     def __init__(self, answer: Callable[[dict[str, Any], Callable[[], bool]], dict[str, Any]]) -> None:
         super().__init__("", _Handler, bind_and_activate=False)
@@ -28,7 +31,7 @@ class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         self._handlers: list[threading.Thread] = []
 
     def process_request(self, request: Any, client_address: Any) -> None:
-        """As the mix-in does it, but ``finish`` can wait for the thread, and not for ever."""
+        """Start a thread as the mix-in does, and keep it so that ``finish`` can wait for it with a deadline."""
         thread = threading.Thread(
             target=self.process_request_thread, args=(request, client_address), daemon=True
         )
@@ -36,11 +39,11 @@ class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         thread.start()
 
     def finish(self) -> None:
-        """Answers those who have asked already, and ends. ``serve_forever`` is over."""
+        """Answer the pending requests and close the socket. Call this after ``serve_forever`` has returned."""
         self.timeout = 0.0
-        for _ in range(QUEUE):
+        for _ in range(BACKLOG):
             self.handle_request()
-        deadline = Deadline(HOST_CLOCK, _LAST_WORDS_WITHIN)
+        deadline = Deadline(HOST_CLOCK, _SHUTDOWN_TIMEOUT_S)
         for thread in self._handlers:
             thread.join(deadline.remaining_s)
         self.server_close()
@@ -48,19 +51,19 @@ class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
 
 class _Handler(socketserver.BaseRequestHandler):
     def handle(self) -> None:
-        self.request.settimeout(_REQUEST_WITHIN)
+        self.request.settimeout(_REQUEST_TIMEOUT_S)
         try:
             request = json.loads(read_line(self.request) or b"null")
         except (OSError, ValueError):
             request = None
         if not isinstance(request, dict):
-            return  # nobody who speaks our protocol
+            return  # The client does not speak this protocol.
         reply = self.server.answer(request, self._has_left)
-        with contextlib.suppress(OSError):  # who asked may have left
+        with contextlib.suppress(OSError):  # The client may have disconnected.
             self.request.sendall(json.dumps(reply).encode() + b"\n")
 
     def _has_left(self) -> bool:
-        """Who waits for an answer says nothing, and keeps the connection: only its end can be read."""
+        """Return whether the client has disconnected. A waiting client sends nothing, so readable means closed."""
         poll = select.poll()
         poll.register(self.request, select.POLLIN)
         return bool(poll.poll(0))

@@ -1,0 +1,1 @@
+"""The options and help texts of the subcommands. These modules import little, so that ``--help`` is quick."""

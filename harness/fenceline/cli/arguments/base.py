@@ -1,4 +1,4 @@
-"""How the words of a command are said: its parser, what reads a value, and the options that several have."""
+"""The parser of subcommands, the value types, and the options that several commands share."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from collections.abc import Callable
 
 from fenceline.core import trust
 
-#: What the help says of a word that names a cluster.
-CLUSTER = "its name or id; may be left out while only one is up"
+#: The help text of an argument that names a cluster.
+CLUSTER_HELP = "the cluster's name or id; optional if only one cluster is up"
 
 
 def lazy(module: str, function: str) -> Callable[[argparse.Namespace], int]:
-    """Imports what a command needs only when it is run: --help and the shell's completion stay quick."""
+    """Return a function that imports ``function`` from ``fenceline.cli.commands.MODULE`` only when it is called."""
 
     def run(args: argparse.Namespace) -> int:
         return getattr(importlib.import_module(f"fenceline.cli.commands.{module}"), function)(args)
@@ -22,8 +22,7 @@ def lazy(module: str, function: str) -> Callable[[argparse.Namespace], int]:
 
 
 class _Parser(argparse.ArgumentParser):
-    """Options go anywhere, also between a command's other words (argparse takes those in one piece only). What it does
-    not know is an error of its own: with its own usage, not that of all commands."""
+    """Accepts options between positional arguments, and reports unknown ones with the subcommand's own usage."""
 
     _is_inside = False
 
@@ -31,19 +30,19 @@ class _Parser(argparse.ArgumentParser):
         if self._is_inside:
             return super().parse_known_args(args, namespace)
         has_own_order = any(action.nargs in (argparse.PARSER, argparse.REMAINDER) for action in self._actions)
-        self._is_inside = True  # what follows comes back here
+        self._is_inside = True  # parse_known_intermixed_args calls this method again.
         try:
             parse = super().parse_known_args if has_own_order else self.parse_known_intermixed_args
-            found, unknown = parse(args, namespace)
+            parsed, unknown = parse(args, namespace)
         finally:
             self._is_inside = False
         if unknown:
             self.error(f"unrecognized arguments: {' '.join(unknown)}")
-        return found, unknown
+        return parsed, unknown
 
 
 class Commands:
-    """Adds subcommands that look alike."""
+    """The subcommands of one parser."""
 
     def __init__(self, parser: argparse.ArgumentParser, dest: str) -> None:
         self._sub = parser.add_subparsers(
@@ -54,8 +53,13 @@ class Commands:
         self, name: str, run: Callable[[argparse.Namespace], int] | None, text: str, epilog: str = "",
         *, answers: bool = False
     ) -> argparse.ArgumentParser:
-        """The parser of the command ``name``. One that ``answers`` says by the exit status 1 that something was found:
-        an error of its own ends it with 2."""
+        """Add the command ``name``, and return its parser.
+
+        Args:
+            run: The command's function, or None if it only has subcommands.
+            text: Its one-line help.
+            answers: Whether exit status 1 means that the command found something. Errors then exit with 2.
+        """
         parser = self._sub.add_parser(
             name,
             help=text,
@@ -72,10 +76,10 @@ class Commands:
 
 
 def seconds(text: str) -> float:
-    """A time as users write it (``90``, ``30min``, ``2h``), in seconds.
+    """Parse a duration such as ``90``, ``30min`` or ``2h``, and return seconds.
 
     Raises:
-        argparse.ArgumentTypeError: it is none; so with all of these.
+        argparse.ArgumentTypeError: If it is malformed. The types below do the same.
     """
     from fenceline.model.units import parse_duration
 
@@ -86,52 +90,52 @@ def seconds(text: str) -> float:
 
 
 def natural(text: str) -> int:
-    """A whole number, 0 or more."""
+    """Parse an integer of 0 or more."""
     if not text.isdigit():
         raise argparse.ArgumentTypeError(f"{text!r} is not a whole number, 0 or more")
     return int(text)
 
 
 def positive(text: str) -> int:
-    """A whole number above 0."""
+    """Parse an integer of 1 or more."""
     if not text.isdigit() or int(text) < 1:
         raise argparse.ArgumentTypeError(f"{text!r} is not a whole number above 0")
     return int(text)
 
 
 def count(text: str) -> int:
-    """A number of lines."""
+    """Parse a number of lines."""
     if not text.isdigit():
         raise argparse.ArgumentTypeError(f"{text!r} is not a number of lines")
     return int(text)
 
 
 def add_deb(parser: argparse.ArgumentParser) -> None:
-    """``--deb``: packages that are laid over the guests."""
+    """Add ``--deb``, which installs extra packages in the guests."""
     parser.add_argument(
         "--deb",
         action="append",
         default=[],
         metavar="PATH",
-        help="lay this package (a file, or a folder of them) over all guests; may be repeated",
+        help="install this package file, or this folder of packages, in all guests; may be repeated",
     )
 
 
 def add_cluster_option(parser: argparse.ArgumentParser) -> None:
-    """``--cluster``: which of those that are up."""
-    parser.add_argument("-c", "--cluster", metavar="CLUSTER", help=CLUSTER)
+    """Add ``--cluster``, which selects a running cluster."""
+    parser.add_argument("-c", "--cluster", metavar="CLUSTER", help=CLUSTER_HELP)
 
 
 def add_runs_dir(parser: argparse.ArgumentParser) -> None:
-    """``--runs-dir``: where run folders are."""
+    """Add ``--runs-dir``, the parent of the run folders."""
     parser.add_argument("--runs-dir", metavar="DIR", help="the folder of run folders (default: reports/runs)")
 
 
 def add_run_folder(parser: argparse.ArgumentParser) -> None:
-    """``RUN``: one of them."""
+    """Add the argument ``RUN``."""
     parser.add_argument("run_folder", metavar="RUN", help="a run folder, or its name in the runs folder")
 
 
 def add_topology(parser: argparse.ArgumentParser) -> None:
-    """``TOPOLOGY``: which one to build."""
+    """Add the argument ``TOPOLOGY``."""
     parser.add_argument("topology", metavar="TOPOLOGY", help="a name (see `fenceline topology list`) or a YAML file")

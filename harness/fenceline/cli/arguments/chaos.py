@@ -1,4 +1,4 @@
-"""The words of the commands that draw, play and spread chaos."""
+"""The options of ``chaos``, ``sweep`` and the fleet's commands."""
 
 from __future__ import annotations
 
@@ -8,26 +8,21 @@ from pathlib import Path
 from fenceline.cli.arguments.base import Commands, add_topology, lazy, natural, positive, seconds
 
 _CHAOS_EPILOG = """\
-exit status: 0 no promise broke; 1 one did; 2 it could not be played (wrong usage, a bad schedule, profile
-or topology, what the host lacks); 3 too little was proven: no episode passed.
+exit status: 0 all invariants held; 1 one was violated; 2 it could not run (wrong usage, a bad schedule, profile
+or topology, or something missing on the host); 3 inconclusive: no episode passed.
 """
 
 
 def _add_schedule(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("schedule", metavar="SCHEDULE", help="its file, or the run folder of an episode or a scenario")
+    parser.add_argument("schedule", metavar="SCHEDULE", help="a schedule file, or the run folder of an episode or a scenario")
 
 
 def add_sweep(commands: Commands) -> None:
     sweep = commands.add(
         "sweep",
         lazy("sweep", "sweep"),
-        "inject a second fault at every point of a scenario's or a schedule's course, in virtual time",
-        "The schedule is played once alone. Then, for each event of its course between two moments and each node,\n"
-        "once more from the same seed with the second fault just after that event: the same up to there. Writes\n"
-        "found-N.feature for each that breaks a promise; its run folder is one for `fenceline replay`.\n"
-        "May be ended at any time, and goes on with the same --output.\n"
-        "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --most 20 -j 2\n"
-        "exit status: 0 no promise broke; 1 one did; 2 it could not be played; 3 nothing was proven.",
+        "inject a second fault after each event of a run, in virtual time",
+        "Runs the schedule once. Then runs it again for each event between two moments, with the second fault\n" "just after that event. Each failing run leaves a found-N.feature, and a run folder for `fenceline replay`.\n" "To resume an interrupted sweep, give the same --output.\n" "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --most 20 -j 2\n" "exit status: 0 all invariants held; 1 one was violated; 2 it could not run; 3 inconclusive.",
         answers=True,
     )
     _add_schedule(sweep)
@@ -42,18 +37,18 @@ def add_sweep(commands: Commands) -> None:
         "--from",
         dest="first",
         metavar="MOMENT",
-        help="begin where this comes: 'fencing starts', 'node rs-02 has mounted', ... (default: the first fault)",
+        help="start at this moment, such as 'fencing starts' or 'node rs-02 has mounted' (default: the first fault)",
     )
-    sweep.add_argument("--to", dest="last", metavar="MOMENT", help="end where this comes (default: the schedule's end)")
+    sweep.add_argument("--to", dest="last", metavar="MOMENT", help="end at this moment (default: the end of the schedule)")
     sweep.add_argument(
-        "--lasts", type=seconds, metavar="TIME", help="heal the second fault after so long (default: at the end)"
+        "--lasts", type=seconds, metavar="TIME", help="heal the second fault after this time (default: at the end)"
     )
     sweep.add_argument(
         "--most",
         type=positive,
         default=0,
         metavar="N",
-        help="so many runs at most, spread evenly over the course (default: all)",
+        help="the maximum number of runs, spread evenly over the events (default: no limit)",
     )
     sweep.add_argument(
         "--for",
@@ -61,16 +56,16 @@ def add_sweep(commands: Commands) -> None:
         type=seconds,
         default=3600.0,
         metavar="TIME",
-        help="begin no further run after so long (default: 1h)",
+        help="start no run after this time (default: 1h)",
     )
-    sweep.add_argument("--seed", type=natural, metavar="N", help="of the world (default: the schedule's)")
-    sweep.add_argument("-j", "--jobs", type=positive, default=1, metavar="N", help="worlds side by side (default: 1)")
+    sweep.add_argument("--seed", type=natural, metavar="N", help="the simulation's seed (default: the schedule's)")
+    sweep.add_argument("-j", "--jobs", type=positive, default=1, metavar="N", help="how many runs to do in parallel (default: 1)")
     sweep.add_argument("-o", "--output", metavar="DIR", help="the sweep's folder (default: a new one in reports/chaos)")
 
 
 def add_chaos(commands: Commands) -> None:
     chaos = Commands(
-        commands.add("chaos", None, "break clusters in ways that nobody wrote down, from a seed"), "chaos_command"
+        commands.add("chaos", None, "generate sequences of faults from a seed, and run them"), "chaos_command"
     )
     for add in (_add_run, _add_replay, _add_shrink, _add_nightly, _add_coverage):
         add(chaos)
@@ -84,7 +79,7 @@ def _add_machines(parser: argparse.ArgumentParser, *, by_schedule: bool = False)
         "--driver",
         choices=drivers.driver_names(),
         default=None if by_schedule else drivers.AUTO,
-        help="where machines come from (default: " + ("the schedule's)" if by_schedule else "auto)"),
+        help="the driver of the machines (default: " + ("the schedule's)" if by_schedule else "auto)"),
     )
     parser.add_argument("--libvirt-uri", metavar="URI", help="use this libvirt instead of a private one")
     parser.add_argument(
@@ -93,44 +88,43 @@ def _add_machines(parser: argparse.ArgumentParser, *, by_schedule: bool = False)
 
 
 def _add_run(chaos: Commands) -> None:
-    run = chaos.add("run", lazy("chaos", "run"), "draw and play episodes on one topology", _CHAOS_EPILOG, answers=True)
+    run = chaos.add("run", lazy("chaos", "run"), "generate and run episodes on one topology", _CHAOS_EPILOG, answers=True)
     add_topology(run)
     run.add_argument(
         "--profile",
         metavar="PROFILE",
         default="everything",
-        help="what may be drawn: a YAML file, or network, power, storage, fencing, load, time, admin, "
-        "everything (default)",
+        help="which faults to generate: a YAML file, or network, power, storage, fencing, load, time, admin, everything (default)",
     )
-    run.add_argument("--service", metavar="NAME", help="whose fail-over it is about (default: the first)")
-    run.add_argument("--seed", type=natural, metavar="N", help="of all chance (default: drawn and told)")
+    run.add_argument("--service", metavar="NAME", help="the service that clients probe (default: the first)")
+    run.add_argument("--seed", type=natural, metavar="N", help="the seed (default: a random one, which is printed)")
     run.add_argument(
         "--for",
         dest="time",
         type=seconds,
         default=0.0,
         metavar="TIME",
-        help="begin further episodes for so long: 30min, 2h (default: one episode)",
+        help="keep starting episodes for this time, such as 30min or 2h (default: one episode)",
     )
-    run.add_argument("--length", type=seconds, default=60.0, metavar="TIME", help="of one episode (default: 60s)")
+    run.add_argument("--length", type=seconds, default=60.0, metavar="TIME", help="the duration of one episode (default: 60s)")
     run.add_argument(
         "--keep",
         action="store_true",
-        help="a soak: one cluster all the time, never rebuilt; what grows is told (docs/chaos.md)",
+        help="soak test: use one cluster throughout, and report which of its resources grow",
     )
-    run.add_argument("--dry-run", action="store_true", help="print the first schedule, and play nothing")
+    run.add_argument("--dry-run", action="store_true", help="print the first schedule, and run nothing")
     run.add_argument(
         "--guided",
         action="store_true",
-        help="prefer what the history says has seldom been hit, and grow schedules that took a new course",
+        help="prefer the situations that earlier episodes have seldom hit",
     )
     _add_machines(run)
 
 
 def _add_replay(chaos: Commands) -> None:
-    replay = chaos.add("replay", lazy("chaos", "replay"), "play a schedule again", _CHAOS_EPILOG, answers=True)
+    replay = chaos.add("replay", lazy("chaos", "replay"), "run a schedule again", _CHAOS_EPILOG, answers=True)
     _add_schedule(replay)
-    replay.add_argument("--times", type=positive, default=1, metavar="N", help="so many times (default: once)")
+    replay.add_argument("--times", type=positive, default=1, metavar="N", help="how often to run it (default: once)")
     _add_machines(replay, by_schedule=True)
 
 
@@ -138,20 +132,17 @@ def _add_shrink(chaos: Commands) -> None:
     shrink = chaos.add(
         "shrink",
         lazy("chaos", "shrink"),
-        "make a schedule that broke a promise as short as it gets, and a feature",
-        "It is repeated first, to know how often it fails; then actions are taken out, parameters made simpler, times\n"
-        "earlier or anchored to a moment. A change is kept where the same promise breaks no less often, as far as\n"
-        "chance lets one tell.\n"
-        "exit status: 1 it broke again; 2 it could not be played; 3 it did not break again.",
+        "reduce a failing schedule to a minimal one, and write it as a feature",
+        "Repeats the schedule to measure its failure rate. Then removes actions, simplifies parameters and shortens\n" "the times. A change is kept if the same invariant is still violated about as often.\n" "exit status: 1 it failed again; 2 it could not run; 3 it did not fail again.",
         answers=True,
     )
     _add_schedule(shrink)
-    shrink.add_argument("--promise", metavar="PROMISE", help="which one must break (default: what breaks first)")
+    shrink.add_argument("--promise", metavar="INVARIANT", help="the invariant that must stay violated (default: the first that is)")
     shrink.add_argument(
         "--times",
         type=positive,
         metavar="N",
-        help="repeat the first and the last so many times (default: 5; once in virtual time)",
+        help="how often to repeat the original and the result (default: 5, or 1 in virtual time)",
     )
     shrink.add_argument(
         "--for",
@@ -159,7 +150,7 @@ def _add_shrink(chaos: Commands) -> None:
         type=seconds,
         default=3600.0,
         metavar="TIME",
-        help="begin no further run after so long (default: 1h)",
+        help="start no run after this time (default: 1h)",
     )
     shrink.add_argument(
         "--feature", metavar="FILE", help="where the feature goes (default: found.feature beside the schedule)"
@@ -171,22 +162,19 @@ def _add_nightly(chaos: Commands) -> None:
     nightly = chaos.add(
         "nightly",
         lazy("nightly", "nightly"),
-        "play a plan's episodes for a night, and report",
-        "PLAN is a YAML file: topologies, profiles, time, length, seed, clusters, disk (docs/chaos.md). It may be\n"
-        "ended at any time, by kill -9 too, and goes on where it was when it is begun again with the same --output.\n"
-        "exit status: 0 nothing new; 1 a promise broke in a way that no earlier night knew; 2 it could not be\n"
-        "played; 3 too little was proven (the last lines say what); 130 interrupted.",
+        "run a campaign from a plan, and write its report",
+        "To resume an interrupted campaign, even after kill -9, give the same --output.\n" "exit status: 0 no new finding; 1 a finding that no earlier campaign had; 2 it could not run;\n" "3 inconclusive (the last lines say why); 130 interrupted.",
         answers=True,
     )
-    nightly.add_argument("plan", metavar="PLAN")
+    nightly.add_argument("plan", metavar="PLAN", help="a YAML file with topologies, profiles, time, length, seed, clusters and disk")
     nightly.add_argument(
-        "--seed", type=natural, metavar="N", help="the seed of all that is drawn (default: the plan's)"
+        "--seed", type=natural, metavar="N", help="the seed (default: the plan's)"
     )
-    nightly.add_argument("-j", "--jobs", type=positive, metavar="N", help="clusters side by side (default: the plan's)")
+    nightly.add_argument("-j", "--jobs", type=positive, metavar="N", help="how many clusters to run in parallel (default: the plan's)")
     nightly.add_argument(
         "--scheduler",
         metavar="ADDRESS",
-        help="play on the workers of this scheduler (tls://host:8786) instead of here",
+        help="run the episodes on the fleet of this scheduler, such as tls://host:8786",
     )
     _add_certificates_option(nightly, "client")
     nightly.add_argument(
@@ -198,12 +186,12 @@ def _add_coverage(chaos: Commands) -> None:
     coverage = chaos.add(
         "coverage",
         lazy("chaos", "coverage"),
-        "print what was hit in which state, and what never",
-        "It is added up over all nights, in the history, and drawn into coverage.svg beside it.",
+        "show which faults have hit the cluster in which state",
+        "The counts cover all episodes in the history. They are also drawn as coverage.svg.",
     )
-    coverage.add_argument("--topology", metavar="NAME", help="only on this one (default: all together)")
+    coverage.add_argument("--topology", metavar="NAME", help="count only this topology (default: all)")
     coverage.add_argument(
-        "--profile", metavar="PROFILE", default="everything", help="whose faults (default: everything)"
+        "--profile", metavar="PROFILE", default="everything", help="list the faults of this profile (default: everything)"
     )
     coverage.add_argument("--history", metavar="FILE", help="the SQLite file (default: reports/history.sqlite)")
     coverage.add_argument(
@@ -252,26 +240,24 @@ def _add_worker(commands: Commands) -> None:
     worker = commands.add(
         "worker",
         lazy("fleet", "worker"),
-        "play the episodes of another host's campaign on this hypervisor",
-        "SCHEDULER is a `fenceline scheduler`, which `fenceline chaos nightly --scheduler` asks. A worker\n"
-        "whose code or guest image is another one is refused there. It needs the extra pytest-fenceline[fleet].",
+        "run the jobs of a fleet on this host",
+        "A worker whose code or guest image differs from the client's is refused.\n" "It needs the extra pytest-fenceline[fleet].",
     )
     _add_certificates_option(worker, "worker")
     worker.add_argument(
         "scheduler",
         metavar="SCHEDULER",
-        help="its address: tls://host:8786; - for a pipe, as `pytest "
-        "--fenceline-libvirt-uri qemu+ssh://HOST/system` makes",
+        help="the scheduler's address, such as tls://host:8786; - reads jobs from standard input (used for qemu+ssh://)",
     )
-    worker.add_argument("--clusters", type=positive, default=1, metavar="N", help="side by side (default: 1)")
+    worker.add_argument("--clusters", type=positive, default=1, metavar="N", help="how many clusters to run in parallel (default: 1)")
     worker.add_argument(
-        "--driver", choices=drivers.driver_names(), default=drivers.AUTO, help="where machines come from (default: auto)"
+        "--driver", choices=drivers.driver_names(), default=drivers.AUTO, help="the driver of the machines (default: auto)"
     )
-    worker.add_argument("--name", help="what to call it (default: the host's name)")
+    worker.add_argument("--name", help="the worker's name (default: the host's name)")
     worker.add_argument(
         "--patience",
         type=seconds,
         default=60.0,
         metavar="TIME",
-        help="give up where the scheduler is not there for so long (default: 60s)",
+        help="exit if the scheduler is unreachable for this time (default: 60s)",
     )

@@ -1,11 +1,11 @@
-"""The words of the commands for a cluster that stands: up and down, its nodes, tools inside of it, faults."""
+"""The options of the commands that work on a running cluster."""
 
 from __future__ import annotations
 
 import argparse
 
 from fenceline.cli.arguments.base import (
-    CLUSTER,
+    CLUSTER_HELP,
     Commands,
     add_cluster_option,
     add_deb,
@@ -17,55 +17,54 @@ from fenceline.cli.arguments.base import (
 )
 
 _UP_EPILOG = """\
-The cluster stays up in the background until `fenceline down`. Ctrl-C, or a failure, removes all of it again;
-only its run folder stays, with the event log and the consoles. While nothing happens the log grows by some 0.1 MB an
-hour: what is repeated is thinned, and all is kept for 6 s before and after whatever happens.
+The cluster runs in the background until `fenceline down`. Ctrl-C or a failure during the start removes it again.
+Its run folder stays, with the event log and the consoles. Repetitive events are thinned out, so the log of an
+idle cluster grows by about 0.1 MB an hour.
 """
 
 
-def _add_cluster_word(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("cluster", metavar="CLUSTER", nargs="?", help=CLUSTER)
+def _add_cluster_argument(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("cluster", metavar="CLUSTER", nargs="?", help=CLUSTER_HELP)
 
 
 def add_cluster(commands: Commands) -> None:
     from fenceline.machines import drivers
 
-    up = commands.add("up", lazy("cluster", "up"), "bring a cluster up and leave it standing", _UP_EPILOG)
+    up = commands.add("up", lazy("cluster", "up"), "start a cluster and leave it running", _UP_EPILOG)
     add_topology(up)
     up.add_argument(
         "--driver",
         choices=drivers.driver_names(),
         default=drivers.AUTO,
-        help="where machines come from (default: auto: libvirt where KVM works, else uml)",
+        help="the driver of the machines (default: auto, which is libvirt if KVM works and otherwise uml)",
     )
-    up.add_argument("--libvirt-uri", metavar="URI", help="use this libvirt instead of a private one in the fabric")
+    up.add_argument("--libvirt-uri", metavar="URI", help="use this libvirt daemon instead of a private one")
     add_deb(up)
-    up.add_argument("--name", help="what to call the cluster (default: as the topology)")
+    up.add_argument("--name", help="the cluster's name (default: the topology's)")
     add_runs_dir(up)
     up.set_defaults(makes_network=True)
     status = commands.add(
         "status",
         lazy("cluster", "status"),
-        "show nodes, quorum, resources, owners, faults in force and the last outage",
+        "show nodes, quorum, resources, active faults and the last outage",
     )
-    _add_cluster_word(status)
-    status.add_argument("--json", action="store_true", help="the same as JSON")
+    _add_cluster_argument(status)
+    status.add_argument("--json", action="store_true", help="print JSON")
     ssh = commands.add(
         "ssh",
         lazy("tools", "ssh"),
         "open a shell on a node, or run a command there",
-        "OpenSSH's own client, run inside the fabric with the run's key; its exit status is ours.\n"
-        "Options of COMMAND are its own: --cluster goes before NODE.",
+        "Runs OpenSSH's client with the cluster's key, and returns its exit status.\n" "Everything after NODE belongs to COMMAND, so put --cluster before NODE.",
     )
     add_cluster_option(ssh)
-    ssh.add_argument("node", metavar="NODE", help="a machine of the cluster, the storage host too")
+    ssh.add_argument("node", metavar="NODE", help="any machine of the cluster, including a storage host")
     ssh.add_argument("command", metavar="COMMAND", nargs=argparse.REMAINDER,
                      help="what to run (default: a shell)").required = False
     step = commands.add(
         "step",
         lazy("cluster", "step"),
-        "let time pass for a cluster in virtual time",
-        "Between commands the time of such a cluster stands still.\nexample: fenceline step 10s",
+        "advance the clock of a cluster in virtual time",
+        "Virtual time does not advance between commands.\nexample: fenceline step 10s",
     )
     step.add_argument("time", metavar="TIME", type=seconds, help="500ms, 10s, 5min")
     add_cluster_option(step)
@@ -73,15 +72,15 @@ def add_cluster(commands: Commands) -> None:
     console = commands.add("console", lazy("cluster", "console"), "print what a node wrote to its console")
     add_cluster_option(console)
     console.add_argument("node", metavar="NODE", help="a machine of the cluster")
-    console.add_argument("-f", "--follow", action="store_true", help="go on until Ctrl-C or the cluster's end")
+    console.add_argument("-f", "--follow", action="store_true", help="keep printing until Ctrl-C, or until the cluster is taken down")
     console.add_argument("-n", "--lines", type=count, metavar="N", help="begin with the last N lines (default: all)")
     down = commands.add(
         "down",
         lazy("cluster", "down"),
         "take a cluster down and print the verdict of its run",
-        "exit status: 0 all was removed, whatever the verdict (for that: fenceline judge RUN); 1 it was not.",
+        "exit status: 0 everything was removed, whatever the verdict; 1 something was not.",
     )
-    _add_cluster_word(down)
+    _add_cluster_argument(down)
     down.add_argument("--all", action="store_true", help="every cluster that is up")
 
 
@@ -89,11 +88,8 @@ def add_tools(commands: Commands) -> None:
     run = commands.add(
         "exec",
         lazy("tools", "run_inside"),
-        "run any command of this host inside the cluster's network",
-        "The machines' names mean their management addresses there, ssh and scp need no options, and it has in its\n"
-        "environment FENCELINE_NODES, _MACHINES, _CLUSTER, _TOPOLOGY, _RUN, _SSH_CONFIG and _SSH_KEY. Its exit status\n"
-        "is ours.\n"
-        "example: fenceline exec -- sh -c 'for n in $FENCELINE_NODES; do ssh $n crm_mon -1; done'",
+        "run a host program inside the cluster's network",
+        "Machine names resolve to their management addresses, and ssh and scp need no options. The environment has\n" "FENCELINE_NODES, _MACHINES, _CLUSTER, _TOPOLOGY, _RUN, _SSH_CONFIG and _SSH_KEY. Returns the exit status of COMMAND.\n" "example: fenceline exec -- sh -c 'for n in $FENCELINE_NODES; do ssh $n crm_mon -1; done'",
     )
     add_cluster_option(run)
     run.add_argument("command", metavar="COMMAND", nargs=argparse.REMAINDER,
@@ -113,7 +109,7 @@ def add_tools(commands: Commands) -> None:
         "print an OpenSSH configuration for the machines",
         "example: fenceline ssh-config > config; rsync -e 'ssh -F config' rs-01:/etc/corosync .",
     )
-    _add_cluster_word(config)
+    _add_cluster_argument(config)
     inventory = commands.add(
         "inventory",
         lazy("tools", "inventory"),
@@ -121,25 +117,24 @@ def add_tools(commands: Commands) -> None:
         "Its groups are the roles: cluster, storage, ...\n"
         "example: fenceline inventory > hosts.json; ansible -i hosts.json cluster -m ping",
     )
-    _add_cluster_word(inventory)
+    _add_cluster_argument(inventory)
     note = commands.add(
         "note",
         lazy("tools", "note"),
-        "say in the log that somebody else is at work",
-        "Between begin and end the cluster is judged for safety only: what stops, moves or is fenced\n"
-        "needs no fault as its reason. Afterwards everything is owed again.",
+        "mark a period of manual changes in the event log",
+        "Between begin and end, only the safety invariants are checked. Services may stop or move,\n" "and nodes may be fenced, without a fault.",
     )
     note.add_argument("what", choices=("begin", "end"))
-    note.add_argument("name", metavar="NAME", help='who, or what he does: "cts-lab"')
+    note.add_argument("name", metavar="NAME", help="a name for the period, such as cts-lab")
     add_cluster_option(note)
 
 
 def add_fault(commands: Commands) -> None:
-    fault = Commands(commands.add("fault", None, "break a standing cluster, and heal it"), "fault_command")
+    fault = Commands(commands.add("fault", None, "inject faults into a running cluster, and heal them"), "fault_command")
     listed = fault.add(
         "list", lazy("faults", "list_faults"), "show every fault, its parameters, their units and ranges"
     )
-    listed.add_argument("word", metavar="WORD", nargs="?", default="", help="only those with this in their names")
+    listed.add_argument("word", metavar="WORD", nargs="?", default="", help="list only the faults whose names contain this")
     inject = fault.add(
         "inject",
         lazy("faults", "inject"),
@@ -147,11 +142,11 @@ def add_fault(commands: Commands) -> None:
         "example: fenceline fault inject network-cut node=rs-01 networks=heartbeat",
     )
     inject.add_argument("name", metavar="NAME", help="see `fenceline fault list`")
-    # argparse would name it among what is missing
+    # Otherwise argparse would list it among the missing arguments.
     inject.add_argument("parameters", metavar="KEY=VALUE", nargs="*", help="its parameters").required = False
     inject.add_argument("--json", action="store_true", help="the fault and its evidence as JSON")
     add_cluster_option(inject)
-    heal = fault.add("heal", lazy("faults", "heal"), "heal a fault and wait until it is seen to be healed")
+    heal = fault.add("heal", lazy("faults", "heal"), "heal a fault and wait until that is confirmed")
     heal.add_argument(
         "fault",
         metavar="FAULT",

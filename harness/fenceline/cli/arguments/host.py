@@ -1,4 +1,4 @@
-"""The words of the commands for this host: projects, guest images, kernels, what runs left."""
+"""The options of the commands that set up and clean up this host."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from fenceline.cli.arguments.base import Commands, add_deb, lazy
 
 
 def add_doctor(commands: Commands) -> None:
-    commands.add("doctor", lazy("host", "doctor"), "say what this host can do, what is missing and how to install it")
+    commands.add("doctor", lazy("host", "doctor"), "check what this host supports, and show how to install what is missing")
 
 
 def add_init(commands: Commands) -> None:
@@ -15,12 +15,12 @@ def add_init(commands: Commands) -> None:
     init = commands.add(
         "init",
         lazy("init", "init"),
-        "make a project: a feature, a topology, settings, CI",
-        "What is there is never written over.",
+        "create a project with a feature, a topology and pytest's settings",
+        "Existing files are never overwritten.",
     )
-    init.add_argument("folder", metavar="DIR", nargs="?", default=".", help="where (default: here)")
+    init.add_argument("folder", metavar="DIR", nargs="?", default=".", help="the project's folder (default: the current one)")
     init.add_argument(
-        "--ci", choices=(*CI, "none"), default="none", help="write the file for this place, too (default: none)"
+        "--ci", choices=(*CI, "none"), default="none", help="also write the file for this CI service (default: none)"
     )
 
 
@@ -30,57 +30,53 @@ def add_image(commands: Commands) -> None:
         "build",
         lazy("host", "image_build"),
         "build the guest image, unless it is in the cache",
-        "Takes some minutes, once. Packages come from the mirror of Debian in the host's /etc/apt, or the one that\n"
-        "FENCELINE_MIRROR names; their release is the topology's, not the host's. The cache is ~/.cache/fenceline;\n"
-        "FENCELINE_CACHE names another folder.",
+        "Takes about five minutes. Packages come from the Debian mirror in the host's /etc/apt, or from\n" "FENCELINE_MIRROR. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
     build.add_argument(
-        "topology", metavar="TOPOLOGY", nargs="?", help="whose guests' images (default: the image that most have)"
+        "topology", metavar="TOPOLOGY", nargs="?", help="build the images of this topology (default: the standard image)"
     )
     add_deb(build)
     build.set_defaults(makes_network=True, asks_the_network=True)
     prune = image.add(
         "prune",
         lazy("host", "image_prune"),
-        "remove images that nobody asks for any more",
-        "Kept are those of this installation's recipe that the project's and the shipped topologies ask for, and any\n"
-        "that a cluster uses. The others, of older recipes or a run's --deb, take 1 to 2 GiB each.",
+        "remove guest images that are no longer needed",
+        "Keeps the images of the project's and the shipped topologies, and any that a cluster is using.\n" "Each image takes 1 to 2 GiB.",
     )
-    prune.add_argument("--dry-run", action="store_true", help="only say what would go")
+    prune.add_argument("--dry-run", action="store_true", help="only list what would be removed")
     image.add("path", lazy("host", "image_path"), "print the folder of the guest image")
     image.add(
         "unit",
         lazy("host", "image_unit"),
-        "print the unit that an image of your own needs if its systemd is older than 256",
-        "See docs/own-image.md.",
+        "print the systemd unit that your own image needs if its systemd is older than 256",
+        "Save it in the image as /etc/systemd/system/fenceline-seed.service, and enable it.",
     )
     image.add(
         "key",
         lazy("host", "image_key"),
         "print the key of the guest image, whether it is built or not",
-        "A hash over all that decides what is in the image: what a cache of it, in CI, goes by.",
+        "It is a hash of the image's recipe. Use it as the cache key in CI.",
     )
 
 
 def add_kernel(commands: Commands) -> None:
     kernel = Commands(
-        commands.add("kernel", None, "build or find the kernel of machines in virtual time"), "kernel_command"
+        commands.add("kernel", None, "build or find the kernel of the virtual driver"), "kernel_command"
     )
     kernel.add(
         "build",
         lazy("host", "kernel_build"),
         "build the kernel, unless it is in the cache",
-        "Takes 10 to 30 minutes, once; needs a compiler, no root. The sources are Debian's linux-source, from the\n"
-        "mirror in the host's /etc/apt. The cache is ~/.cache/fenceline; FENCELINE_CACHE names another folder.",
+        "Takes 10 to 30 minutes, and needs a compiler but no root. The source is Debian's linux-source, from the\n" "mirror in the host's /etc/apt. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
     kernel.add("path", lazy("host", "kernel_path"), "print the kernel's file")
     kernel.add(
         "key",
         lazy("host", "kernel_key"),
         "print the key of the kernel's recipe, whether it is built or not",
-        "A hash over patches and configuration: what a cache of it, in CI, goes by.",
+        "It is a hash of the patches and the configuration. Use it as the cache key in CI.",
     )
 
 
 def add_reap(commands: Commands) -> None:
-    commands.add("reap", lazy("host", "reap"), "remove what runs left that were killed; living runs are left alone")
+    commands.add("reap", lazy("host", "reap"), "remove the machines and networks of runs that were killed")

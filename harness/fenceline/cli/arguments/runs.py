@@ -1,4 +1,4 @@
-"""The words of the commands for what runs left behind, and for topology files."""
+"""The options of the commands that work on saved runs and topology files."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ from fenceline.cli.arguments.base import Commands, add_run_folder, add_runs_dir,
 
 _JUDGE_EPILOG = """\
 exit status, by the verdict:
-  0  PASS     every promise was kept
-  1  FAIL     a promise was broken
-  2  BROKEN   the harness or its host failed; also: wrong usage, or RUN is no run folder
+  0  PASS     all invariants held
+  1  FAIL     an invariant was violated, or a step failed
+  2  BROKEN   the harness or its host failed; also wrong usage, or RUN is not a run folder
   3  INVALID  the precondition did not hold, or a fault never took effect
   4  UNKNOWN  the evidence does not decide
 """
@@ -23,7 +23,7 @@ def add_judge(commands: Commands) -> None:
         answers=True,
     )
     add_run_folder(judge)
-    judge.add_argument("--json", action="store_true", help="the whole judgement as JSON")
+    judge.add_argument("--json", action="store_true", help="print the complete result as JSON")
     add_runs_dir(judge)
 
 
@@ -31,25 +31,22 @@ def add_replay(commands: Commands) -> None:
     replay = commands.add(
         "replay",
         lazy("replay", "replay"),
-        "play a saved run in virtual time again, up to a moment, and stop its world there",
-        "At the moment there is a prompt (`help` lists its commands): every node's shell and files, gdb on its\n"
-        "kernel, on by time or by event. Its event log is compared with the saved one.\n"
-        "exit status: 0 the same course; 1 another one (where it departs is said), or the run ends before the moment;\n"
-        "2 RUN can't be had again: it was not in virtual time, or with other code, another kernel or image.",
+        "replay a run in virtual time, and pause it at a moment for inspection",
+        "At that moment a prompt offers each node's shell and files, gdb and single steps; `help` lists the commands.\n" "exit status: 0 the replay equals the saved run; 1 it differs, or ends before the moment;\n" "2 RUN cannot be replayed: it did not use virtual time, or used other code, another kernel or image.",
         answers=True,
     )
     add_run_folder(replay)
     replay.add_argument(
-        "--until", required=True, metavar="MOMENT", help="12.3456s of the world's time, or 'event 120' of the event log"
+        "--until", required=True, metavar="MOMENT", help="a virtual time such as 12.3456s, or a line of the event log such as 'event 120'"
     )
     replay.add_argument(
         "--exec",
         nargs=2,
         action="append",
         metavar=("NODE", "COMMAND"),
-        help="have NODE do COMMAND then, and end; more than once for more",
+        help="run COMMAND on NODE at that moment, and exit; may be repeated",
     )
-    replay.add_argument("--anyway", action="store_true", help="also with other code, another kernel or image")
+    replay.add_argument("--anyway", action="store_true", help="replay even if the code, the kernel or the image differs")
     add_runs_dir(replay)
 
 
@@ -57,28 +54,22 @@ def add_history(commands: Commands) -> None:
     report = commands.add(
         "report",
         lazy("history", "report"),
-        "write a page of all runs: failover times over time, distributions, phases, verdicts",
-        "One HTML file that needs nothing but itself; its links lead into the run folders. Runs that the history\n"
-        "does not know yet are added to it first.",
+        "write a page with the failover times and verdicts of all runs",
+        "The page is one self-contained HTML file, with links to the run folders. New runs are added to the\n" "history first.",
     )
     report.add_argument("--history", metavar="FILE", help="the SQLite file (default: reports/history.sqlite)")
     report.add_argument("-o", "--output", metavar="FILE", help="the page (default: reports/history.html)")
     report.add_argument(
         "--allure",
         metavar="DIR",
-        help="results of pytest --alluredir DIR, for allure.html beside the "
-        "page (default: allure-results, where Node is present)",
+        help="also write allure.html from these results of pytest --alluredir (default: allure-results, if Node.js is installed)",
     )
     add_runs_dir(report)
     compare = commands.add(
         "compare",
         lazy("history", "compare"),
-        "tell whether failover became slower from one set of runs to another",
-        "BEFORE and AFTER are histories (SQLite) or folders of run folders. Slower is what is unlikely by chance\n"
-        "(rank test, p < 0.05), true of most pairs (Cliff's delta of 0.33 or more), and more than the error bound.\n"
-        "Only runs of one host are compared, and of each set those with its newest kernel and packages.\n"
-        "exit status: 0 not slower; 1 slower; 2 they can't be read; 3 too few runs, or none in\n"
-        "common, to tell.",
+        "check whether failover became slower between two sets of runs",
+        "BEFORE and AFTER are history files or folders of runs. Slower means all of: a rank test with p < 0.05,\n" "a Cliff's delta of 0.33 or more, and a difference above the error bound. Only runs from the same host are\n" "compared, and from each set only those with its newest software.\n" "exit status: 0 not slower; 1 slower; 2 unreadable input; 3 too few comparable runs.",
         answers=True,
     )
     compare.add_argument("before", metavar="BEFORE")
@@ -87,22 +78,19 @@ def add_history(commands: Commands) -> None:
     matrix = commands.add(
         "matrix",
         lazy("history", "matrix"),
-        "print which check caught which planted defect, and every false alarm",
-        "Judges the saved runs again, without what their scenarios expected: those tagged @known_bad must turn a\n"
-        "check red, all others must not. Make them with:\n"
-        "  pytest features -m 'known_bad or twin' --runs-dir DIR\n"
-        "exit status: 0 every defect caught and no false alarm; 1 not; 2 there are no runs.",
+        "show which invariant caught which seeded defect, and any false alarms",
+        "Judges the saved runs again, ignoring their scenarios' expectations. Runs tagged @known_bad must fail a\n" "check, and all others must not. Create the runs with:\n" "  pytest features -m 'known_bad or twin' --runs-dir DIR\n" "exit status: 0 every defect was caught, with no false alarm; 1 otherwise; 2 there are no runs.",
         answers=True,
     )
-    matrix.add_argument("--markdown", action="store_true", help="a table for the docs")
+    matrix.add_argument("--markdown", action="store_true", help="print a Markdown table")
     add_runs_dir(matrix)
 
 
 def add_topology(commands: Commands) -> None:
     topology = Commands(commands.add("topology", None, "list and check topology files"), "topology_command")
-    check = topology.add("check", lazy("runs", "topology_check"), "say everything that is wrong with topologies")
+    check = topology.add("check", lazy("runs", "topology_check"), "validate topology files, and report all errors")
     check.add_argument("file", metavar="FILE", nargs="+", help="a YAML file, or the name of a topology")
     topology.add("schema", lazy("runs", "topology_schema"), "print the JSON Schema of topology files, for editors")
     topology.add(
-        "list", lazy("runs", "topology_list"), "list the topologies of this project and those that come with Fenceline"
+        "list", lazy("runs", "topology_list"), "list the project's topologies and the shipped ones"
     )

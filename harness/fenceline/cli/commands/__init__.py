@@ -1,1 +1,1 @@
-"""What the subcommands of ``fenceline`` do. Each takes the parsed arguments and returns the exit status."""
+"""The subcommands of ``fenceline``. Each function takes the parsed arguments and returns the exit status."""

@@ -6,7 +6,7 @@ import argparse
 import os
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import say
+from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.errors import FencelineError
 
 
@@ -38,7 +38,7 @@ def adopt(args: argparse.Namespace) -> int:
     lines += [f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, {len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
               f"failover budget: {project.budget.explanation()}"]
     print(mask("\n".join(map(one_line, lines))))
-    say(f"next:\n  cd {folder}\n  fenceline accept          # writes the report; or: pytest features/")
+    log_progress(f"next:\n  cd {folder}\n  fenceline accept          # writes the report; or: pytest features/")
     return 0
 
 

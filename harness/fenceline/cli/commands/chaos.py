@@ -1,4 +1,4 @@
-"""``chaos``: episodes from a seed, and what becomes of what they find."""
+"""The commands ``chaos run``, ``replay``, ``shrink`` and ``coverage``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.cli.commands.cluster import end_as_by_ctrl_c, say
+from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk
 from fenceline.core.errors import FencelineError, HostError
@@ -23,22 +23,22 @@ if TYPE_CHECKING:
     from fenceline.chaos.soak import Soak
     from fenceline.scenario.pool import ClusterPool
 
-PROMISE_BROKE, PROVEN_TOO_LITTLE, INTERRUPTED = 1, 3, 130
-#: So often a schedule is repeated before it is shrunk and afterwards, where chance takes part.
-_TIMES = 5
+VIOLATED, INCONCLUSIVE, INTERRUPTED = 1, 3, 130
+#: How often a schedule is repeated before and after shrinking, on a driver that is not deterministic.
+_REPETITIONS = 5
 
 
 class ChaosError(FencelineError):
-    """What was asked of chaos makes no sense."""
+    """The arguments of a chaos command are invalid."""
 
     status = 2
 
 
-def base_of(project: Project, chosen: str | None, name: str) -> Path:
-    """A new folder for what a command of chaos leaves.
+def output_folder(project: Project, chosen: str | None, name: str) -> Path:
+    """Create and return the output folder: ``chosen``, or a new one in reports/chaos whose name ends in ``name``.
 
     Raises:
-        HostError: it can't be made.
+        HostError: If it cannot be created.
     """
     if chosen:
         folder = Path(chosen).absolute()
@@ -52,26 +52,26 @@ def base_of(project: Project, chosen: str | None, name: str) -> Path:
 
 
 @contextmanager
-def on_stage(folder: Path, project: Project, driver: str, uri: str | None = None,
+def console_runner(folder: Path, project: Project, driver: str, uri: str | None = None,
              history: Path | None = None, reuse_worlds: bool = False) -> Iterator[EpisodeRunner]:
-    """As ``fenceline.chaos.local_runner.episode_runner``; what stands is taken down by Ctrl-C too."""
+    """Yield an episode runner that prints its progress, and cleans up on SIGTERM and SIGHUP too."""
     from fenceline.chaos import local_runner
 
-    end_as_by_ctrl_c()
-    with reporting_full_disk(folder), local_runner.episode_runner(folder, project, driver, uri, history, say,
-                                                     reuse_worlds) as found:
-        yield found
+    interrupt_on_termination()
+    with reporting_full_disk(folder), local_runner.episode_runner(folder, project, driver, uri, history, log_progress,
+                                                     reuse_worlds) as runner:
+        yield runner
 
 
-def profiles_of(project: Project) -> tuple[Path, ...]:
-    """The folders of the project's own profiles."""
+def profile_folders(project: Project) -> tuple[Path, ...]:
+    """Return the folders of the project's own profiles."""
     from fenceline.chaos.profile import PROFILES
 
     return (project.root / PROFILES,)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Draws and plays episodes on one topology until the time is over."""
+    """Generate and run episodes on one topology until the time is up."""
     import random
 
     from fenceline.chaos.random_stream import RandomStream
@@ -86,49 +86,49 @@ def run(args: argparse.Namespace) -> int:
 
     project = current_project()
     topology = load_topology(args.topology, project.topologies)
-    repertoire = ScheduleGenerator(topology, load_profile(args.profile, profiles_of(project)), args.service, args.profile,
+    generator = ScheduleGenerator(topology, load_profile(args.profile, profile_folders(project)), args.service, args.profile,
                             topology_name=name_for_schedules(args.topology, project.topologies))
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
-    # each further episode has a seed of its own, by which it can be drawn alone
-    more = RandomStream(seed, "episodes")
-    first = repertoire.generate(seed, args.length, args.driver)
+    # Each further episode gets its own seed, so that it can be generated again by itself.
+    seeds = RandomStream(seed, "episodes")
+    first = generator.generate(seed, args.length, args.driver)
     if not first.actions:
         raise ChaosError(f"with seed {seed} no fault of the profile {args.profile} fits into {args.length:g} s: "
                          "give an episode more time with --length")
     if args.dry_run:
         print(dump_schedule(first), end="")
         return 0
-    folder, history = base_of(project, args.output, topology.name), project.runs.parent / NAME
+    folder, history = output_folder(project, args.output, topology.name), project.runs.parent / NAME
     soak = Soak(folder / "soak.csv") if args.keep else None
     guide = None
     if args.guided:
-        with reporting_full_disk(history.parent), open_chaos_history(history) as memory:
-            guide = Guide(memory.hits(repertoire.topology_name), memory.corpus(repertoire.topology_name))
-    say(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
-    begun, outcomes, status = HOST_CLOCK.now(), [], 0
+        with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
+            guide = Guide(chaos_history.hits(generator.topology_name), chaos_history.corpus(generator.topology_name))
+    log_progress(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
+    start_s, outcomes, status = HOST_CLOCK.now(), [], 0
     try:
-        with on_stage(folder, project, args.driver, args.libvirt_uri, history, reuse_worlds=args.keep) as stage:
-            # a soak's hours are its cluster's own: in virtual time the host's would say little
-            while not outcomes or (soak.lasted_s if soak else HOST_CLOCK.now() - begun) < args.time:
-                drawn = seed if not outcomes else more.below(2**32)
-                schedule = (guide.schedule(repertoire, drawn, args.length, args.driver) if guide else
-                            repertoire.generate(drawn, args.length, args.driver))
-                say(f"episode {len(outcomes) + 1}, seed {drawn}: {len(schedule.actions)} actions, "
-                    f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - begun):.0f} an hour so far")
-                outcomes.append(stage.run(schedule, f"fenceline chaos run {topology.name} --seed {drawn}"))
-                if soak and not looked_at(soak, stage.pool, outcomes[-1]):
+        with console_runner(folder, project, args.driver, args.libvirt_uri, history, reuse_worlds=args.keep) as runner:
+            # A soak's duration is measured on the cluster's clock, which may be virtual.
+            while not outcomes or (soak.lasted_s if soak else HOST_CLOCK.now() - start_s) < args.time:
+                episode_seed = seed if not outcomes else seeds.below(2**32)
+                schedule = (guide.schedule(generator, episode_seed, args.length, args.driver) if guide else
+                            generator.generate(episode_seed, args.length, args.driver))
+                log_progress(f"episode {len(outcomes) + 1}, seed {episode_seed}: {len(schedule.actions)} actions, "
+                    f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - start_s):.0f} an hour so far")
+                outcomes.append(runner.run(schedule, f"fenceline chaos run {topology.name} --seed {episode_seed}"))
+                if soak and not sample_soak(soak, runner.pool, outcomes[-1]):
                     break
                 if guide and guide.learn(schedule, outcomes[-1].hits, outcomes[-1].course):
-                    say("a course that was new: further schedules grow from it")
+                    log_progress("new state sequence: further schedules will be derived from this one")
     except (KeyboardInterrupt, DiskFullError) as cause:
         status = _stopped(cause, outcomes)
-    except FencelineError as error:  # a cluster that could not be taken down must not cost what was found before
+    except FencelineError as error:  # A failed teardown must not lose the earlier results.
         if not outcomes:
             raise
-        say(error.message)
+        log_progress(error.message)
     for line in soak.trends() if soak else ():
         print(line)
-    return _exit_status(told(outcomes), status)
+    return _exit_status(print_outcomes(outcomes), status)
 
 
 def _stopped(cause: KeyboardInterrupt | DiskFullError, outcomes: list[Outcome]) -> int:
@@ -143,57 +143,57 @@ def _stopped(cause: KeyboardInterrupt | DiskFullError, outcomes: list[Outcome]) 
     if not outcomes:
         raise cause
     if isinstance(cause, DiskFullError):
-        say(f"fenceline: {cause.message}")
+        log_progress(f"fenceline: {cause.message}")
         return cause.status
-    say("interrupted: what was found so far")
+    log_progress("interrupted; the results so far:")
     return INTERRUPTED
 
 
 def _exit_status(of_verdicts: int, of_stop: int) -> int:
     """A violated invariant comes first, then the reason for stopping early."""
-    return of_verdicts if of_verdicts == PROMISE_BROKE else of_stop or of_verdicts
+    return of_verdicts if of_verdicts == VIOLATED else of_stop or of_verdicts
 
 
-def looked_at(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
-    """Has ``soak`` look at the cluster of ``pool`` after an episode; False where it is not the first one any more:
-    then the soak is over."""
+def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
+    """Sample the pool's cluster after an episode. Return False if the cluster was lost or rebuilt, which ends the soak.
+    """
     hours = soak.hours(pool.log.clock.now())
     if pool.cluster is None or pool.built > 1:
-        say(f"the soak ends after {hours:.2f} h: the cluster "
+        log_progress(f"the soak ends after {hours:.2f} h: the cluster "
             f"{'was rebuilt' if pool.cluster else 'could not be kept'}: {outcome.verdict}: {outcome.reason}")
         return False
     for problem in soak.sample(pool.cluster, hours, outcome.failovers_s):
-        say(f"not looked at: {problem}")
+        log_progress(f"not sampled: {problem}")
     return True
 
 
 def replay(args: argparse.Namespace) -> int:
-    """Plays a schedule again, so many times."""
+    """Run a schedule again, ``args.times`` times."""
     from fenceline.chaos.schedule import check_schedule, topology_of
     from fenceline.report.history import NAME
 
-    project, schedule = current_project(), schedule_in(args.schedule)
+    project, schedule = current_project(), load_schedule_or_run(args.schedule)
     check_schedule(schedule, topology_of(schedule, project.topologies), args.schedule)
-    folder, outcomes, status = base_of(project, args.output, "replay"), [], 0
+    folder, outcomes, status = output_folder(project, args.output, "replay"), [], 0
     try:
-        with on_stage(folder, project, args.driver or schedule.driver, args.libvirt_uri,
-                      project.runs.parent / NAME) as stage:
+        with console_runner(folder, project, args.driver or schedule.driver, args.libvirt_uri,
+                      project.runs.parent / NAME) as runner:
             for number in range(args.times):
-                say(f"{number + 1} of {args.times}")
-                outcomes.append(stage.run(schedule, f"fenceline chaos replay {args.schedule}"))
+                log_progress(f"{number + 1} of {args.times}")
+                outcomes.append(runner.run(schedule, f"fenceline chaos replay {args.schedule}"))
     except (KeyboardInterrupt, DiskFullError) as cause:
         status = _stopped(cause, outcomes)
-    return _exit_status(told(outcomes), status)
+    return _exit_status(print_outcomes(outcomes), status)
 
 
-def schedule_in(name: str) -> Schedule:
-    """The schedule that ``name`` means: a file, the run folder of an episode, or that of a scenario.
+def load_schedule_or_run(name: str) -> Schedule:
+    """Load the schedule from the file or run folder ``name``. A scenario's run is converted to one.
 
     Raises:
-        ScheduleError: it is none of these.
-        ChaosError: it is a feature, which has to be played first.
-        ProjectError: the user stands in the run folder, outside any project.
-        TopologyError: its topology is missing, or lies outside the folders that the user named.
+        ScheduleError: If it is neither.
+        ChaosError: If it is a feature file.
+        ProjectError: If the current folder is that run folder, outside any project.
+        TopologyError: If its topology is missing, or lies outside the folders that the user named.
     """
     from fenceline.chaos.run_to_schedule import schedule_of_run
     from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
@@ -201,7 +201,7 @@ def schedule_in(name: str) -> Schedule:
 
     path, project = Path(name), current_project()
     if path.suffix == ".feature":
-        raise ChaosError(f"{name}: play the scenario first (pytest {name} -k WORD), then name its run folder")
+        raise ChaosError(f"{name}: run the scenario first (pytest {name} -k WORD), then name its run folder")
     file = run_file(path, SCHEDULE) if path.is_dir() else path
     if (file.parent / "events.jsonl").exists():
         project.check_outside(file.parent)
@@ -210,30 +210,30 @@ def schedule_in(name: str) -> Schedule:
     check_topology_path(schedule, file, project.topologies)
     if is_saved:
         return schedule
-    say("the scenario's faults as a schedule (what its steps did otherwise is left out):")
+    log_progress("the scenario's faults as a schedule (its other steps are left out):")
     for action in schedule.actions:
-        say(f"  {action}")
+        log_progress(f"  {action}")
     return schedule
 
 
-def told(outcomes: list[Outcome]) -> int:
-    """Prints what ``outcomes`` come to; returns the exit status."""
+def print_outcomes(outcomes: list[Outcome]) -> int:
+    """Print ``outcomes`` with a summary, and return the exit status."""
     from fenceline.model.verdict import Verdict
 
     for outcome in outcomes:
         print(f"{outcome.verdict:8}{Path(outcome.folder).name}\n        {outcome.reason}")
-    counts = {verdict: sum(one.verdict is verdict for one in outcomes) for verdict in Verdict}
+    counts = {verdict: sum(outcome.verdict is verdict for outcome in outcomes) for verdict in Verdict}
     print(f"{len(outcomes)} episodes: " + ", ".join(f"{count} {verdict}" for verdict, count in counts.items() if count))
     if counts[Verdict.FAIL]:
-        return PROMISE_BROKE
+        return VIOLATED
     if not counts[Verdict.PASS]:
-        print("too little was proven: no episode passed")
-        return PROVEN_TOO_LITTLE
+        print("inconclusive: no episode passed")
+        return INCONCLUSIVE
     return 0
 
 
 def coverage(args: argparse.Namespace) -> int:
-    """Prints what was hit in which state, and what never, and draws it."""
+    """Print and draw which faults have hit the cluster in which state."""
     from fenceline.chaos.history import open_chaos_history
     from fenceline.chaos.profile import load_profile
     from fenceline.chaos.states import State
@@ -245,13 +245,13 @@ def coverage(args: argparse.Namespace) -> int:
     if not path.is_file():
         raise ChaosError(f"{path}: there is no history yet: fenceline chaos run fills it, or name one with --history")
     try:
-        with open_chaos_history(path) as memory:
-            counts, episodes = memory.hit_counts(args.topology), memory.episodes()
+        with open_chaos_history(path) as chaos_history:
+            counts, episodes = chaos_history.hit_counts(args.topology), chaos_history.episodes()
     except sqlite3.Error as error:
         raise ChaosError(f"{path}: not a usable history: {error}") from error
     if not episodes:
         raise ChaosError(f"{path}: it has no episodes yet: fenceline chaos run adds some")
-    faults = list(load_profile(args.profile, profiles_of(project)).weights())
+    faults = list(load_profile(args.profile, profile_folders(project)).weights())
     states = [str(state) for state in State]
     print(f"{len(episodes)} episodes" + (f", shown: {args.topology}" if args.topology else ""))
     print(coverage_text(counts, states, faults))
@@ -265,7 +265,7 @@ def coverage(args: argparse.Namespace) -> int:
 
 
 def shrink(args: argparse.Namespace) -> int:
-    """Shrinks a schedule that broke a promise, and writes what is left as a schedule and as a feature."""
+    """Shrink a failing schedule, and write the result as a schedule and as a feature."""
 
     from fenceline.chaos.anchoring import moments_before
     from fenceline.chaos.feature_writer import FailingSchedule, feature_text
@@ -274,43 +274,42 @@ def shrink(args: argparse.Namespace) -> int:
     from fenceline.machines.drivers import is_repeatable
     from fenceline.report.history import NAME
 
-    project, schedule = current_project(), schedule_in(args.schedule)
+    project, schedule = current_project(), load_schedule_or_run(args.schedule)
     topology = topology_of(schedule, project.topologies)
     check_schedule(schedule, topology, args.schedule)
-    folder = base_of(project, args.output, "shrink")
-    until = HOST_CLOCK.now() + args.time
+    folder = output_folder(project, args.output, "shrink")
+    deadline_s = HOST_CLOCK.now() + args.time
     driver = args.driver or schedule.driver
-    # in virtual time the second run of a schedule is the first one again
-    times = args.times or (1 if is_repeatable(driver, args.libvirt_uri) else _TIMES)
-    with on_stage(folder, project, driver, args.libvirt_uri, project.runs.parent / NAME) as stage:
-        shrunk = Shrinker(lambda one: stage.run(one, f"fenceline chaos shrink {args.schedule}"),
-                          lambda: until - HOST_CLOCK.now(), say,
+    # In virtual time a repetition would be identical.
+    times = args.times or (1 if is_repeatable(driver, args.libvirt_uri) else _REPETITIONS)
+    with console_runner(folder, project, driver, args.libvirt_uri, project.runs.parent / NAME) as runner:
+        result = Shrinker(lambda candidate: runner.run(candidate, f"fenceline chaos shrink {args.schedule}"),
+                          lambda: deadline_s - HOST_CLOCK.now(), log_progress,
                           lambda outcome, number: moments_before(outcome, number, schedule.service),
                           times).shrink(schedule, args.promise)
     feature = Path(args.feature) if args.feature else folder / "found.feature"
-    notes = [f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(shrunk.schedule.actions)} in "
-             f"{shrunk.runs} runs" + (", ended by the bound on time" if shrunk.timed_out else "")]
-    text = feature_text(FailingSchedule(shrunk.schedule, shrunk.invariant, str(shrunk.after)), topology, notes)
+    notes = [f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(result.schedule.actions)} in "
+             f"{result.runs} runs" + (", until the time limit" if result.timed_out else "")]
+    text = feature_text(FailingSchedule(result.schedule, result.invariant, str(result.after)), topology, notes)
     try:
-        (folder / SCHEDULE).write_text(dump_schedule(shrunk.schedule))
+        (folder / SCHEDULE).write_text(dump_schedule(result.schedule))
         feature.parent.mkdir(parents=True, exist_ok=True)
         feature.write_text(text)
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; name another place with --output or --feature") from error
-    print(f"{shrunk.invariant} breaks in {shrunk.before} runs of {len(schedule.actions)} actions, and in {shrunk.after} "
-          f"of {len(shrunk.schedule.actions)}:")
-    print("\n".join(f"  {action}" for action in shrunk.schedule.actions))
-    if shrunk.last_failure is not None:
-        print(f"last run folder: {shrunk.last_failure.folder}")
+    print(f"{result.invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in {result.after} with {len(result.schedule.actions)}:")
+    print("\n".join(f"  {action}" for action in result.schedule.actions))
+    if result.last_failure is not None:
+        print(f"last run folder: {result.last_failure.folder}")
     print(folder / SCHEDULE)
     print(feature)
-    return PROMISE_BROKE
+    return VIOLATED
 
 
 def reap_dead() -> None:
-    """Removes what a worker left that was killed."""
+    """Remove the machines that killed workers have left."""
     from fenceline.journal.reap import reap
 
-    for done in reap():
-        for problem in done.problems:
-            say(f"{done.journal}: {problem}")
+    for result in reap():
+        for problem in result.problems:
+            log_progress(f"{result.journal}: {problem}")

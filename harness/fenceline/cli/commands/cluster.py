@@ -1,4 +1,4 @@
-"""``up``, ``status``, ``console``, ``down``: a cluster that stands in the background."""
+"""The commands ``up``, ``status``, ``step``, ``console`` and ``down``, and helpers that all commands share."""
 
 from __future__ import annotations
 
@@ -10,48 +10,48 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from fenceline.cli.commands.show import judgement_text, status_text
+from fenceline.cli.commands.formatting import judgement_text, status_text
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, HostError
 from fenceline.core.project import current_project
 from fenceline.lab import control
 
-_STEP_WITHIN = 7 * 86400.0  # s of real time; Ctrl-C ends the wait before
-_LOOK_AGAIN = 0.2  # s between two looks at a console
+_STEP_TIMEOUT_S = 7 * 86400.0  # In real time. The user can end the wait with Ctrl-C.
+_POLL_INTERVAL_S = 0.2
 
 
 def runs_dir(chosen: str | None) -> Path:
-    """Where run folders go: where pytest puts them."""
+    """Return the parent of the run folders: ``chosen``, or the one that pytest uses."""
     return Path(chosen).absolute() if chosen else current_project().runs
 
 
-def end_as_by_ctrl_c() -> None:
-    """From now on a closed terminal or a kill takes down what Ctrl-C would."""
+def interrupt_on_termination() -> None:
+    """Make SIGTERM and SIGHUP raise KeyboardInterrupt, so that they clean up as Ctrl-C does."""
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
 
 
 def absolute(paths: Sequence[str]) -> tuple[str, ...]:
-    """What an option names, for whoever works in another folder."""
+    """Return ``paths`` as absolute paths, for a process with another working directory."""
     return tuple(str(Path(path).absolute()) for path in paths)
 
 
-def say(line: str) -> None:
-    """Progress is for the person, results are for stdout."""
+def log_progress(line: str) -> None:
+    """Print a line of progress to standard error. Standard output is for results."""
     print(line, file=sys.stderr, flush=True)
 
 
 def up(args: argparse.Namespace) -> int:
-    """Brings a cluster up in the background."""
-    from fenceline.lab.launch import Order, launch
+    """Start a cluster in the background."""
+    from fenceline.lab.launch import ClusterSpec, launch
     from fenceline.model.load import load_topology
     from fenceline.observe.targets import all_targets
     from fenceline.scenario.run import Run
 
     topology = load_topology(args.topology, current_project().topologies)
     name = control.checked_name(args.name or topology.name)
-    taken = [entry for entry in control.living() if entry.name == name]
-    if taken:
+    same_name = [info for info in control.running_clusters() if info.name == name]
+    if same_name:
         raise control.ControlError(
             f"a cluster {name!r} is up already: give this one another name (--name), or take "
             f"that one down: fenceline down {name}"
@@ -62,53 +62,53 @@ def up(args: argparse.Namespace) -> int:
         raise HostError(
             f"{runs_dir(args.runs_dir)}: {error.strerror}; name another folder with --runs-dir"
         ) from error
-    end_as_by_ctrl_c()
-    begun = HOST_CLOCK.now()
+    interrupt_on_termination()
+    start_s = HOST_CLOCK.now()
     raw = json.loads(topology.model_dump_json())
-    say(f"{name}: coming up; run folder: {folder}")
-    entry = launch(Order(name, raw, str(folder), args.driver, args.libvirt_uri, absolute(args.deb)), say)
+    log_progress(f"{name}: coming up; run folder: {folder}")
+    info = launch(ClusterSpec(name, raw, str(folder), args.driver, args.libvirt_uri, absolute(args.deb)), log_progress)
     print(
-        f"{name} is up after {HOST_CLOCK.now() - begun:.1f} s on {entry.driver}: "
+        f"{name} is up after {HOST_CLOCK.now() - start_s:.1f} s on {info.driver}: "
         + ", ".join(
             f"{service} at {', '.join(target.address for target in targets)}"
             for service, targets in all_targets(topology).items()
         )
     )
-    if entry.has_own_time:
-        print("its time goes on only while something is asked of it: `fenceline step 10s` lets 10 s pass")
-    which = "" if len(control.living()) == 1 else f" --cluster {name}"
+    if info.has_own_time:
+        print("virtual time advances only during a command: `fenceline step 10s` lets 10 s pass")
+    option = "" if len(control.running_clusters()) == 1 else f" --cluster {name}"
     first = topology.cluster_nodes[0]
     print(
-        f"next:\n  fenceline status{which.replace(' --cluster', '')}\n  fenceline ssh{which} {first}\n"
-        f"  fenceline fault list\n  fenceline fault inject{which} power-off node={first}\n"
-        f"  fenceline fault heal{which}\n  fenceline down{which.replace(' --cluster', '')}"
+        f"next:\n  fenceline status{option.replace(' --cluster', '')}\n  fenceline ssh{option} {first}\n"
+        f"  fenceline fault list\n  fenceline fault inject{option} power-off node={first}\n"
+        f"  fenceline fault heal{option}\n  fenceline down{option.replace(' --cluster', '')}"
     )
     return 0
 
 
 def step(args: argparse.Namespace) -> int:
-    """Lets the time of a cluster in virtual time go on."""
-    now = control.ask(control.find(args.cluster), "step", _STEP_WITHIN, seconds=args.time)
-    print(f"it is {now:.3f} s")
+    """Advance the clock of a cluster in virtual time."""
+    now_s = control.request(control.find(args.cluster), "step", _STEP_TIMEOUT_S, seconds=args.time)
+    print(f"it is {now_s:.3f} s")
     return 0
 
 
 def status(args: argparse.Namespace) -> int:
-    """Prints how a cluster is."""
-    found = control.ask(control.find(args.cluster), "status")
-    print(json.dumps(found, indent=2) if args.json else status_text(found))
+    """Print a cluster's status."""
+    cluster_status = control.request(control.find(args.cluster), "status")
+    print(json.dumps(cluster_status, indent=2) if args.json else status_text(cluster_status))
     return 0
 
 
-def _entry_of_node(args: argparse.Namespace) -> tuple[control.Standing, Path]:
-    entry = control.find(args.cluster, args.node)
-    control.check_node(entry, control.nodes_of(entry), args.node)
-    return entry, Path(entry.run)
+def _cluster_of_node(args: argparse.Namespace) -> tuple[control.ClusterInfo, Path]:
+    info = control.find(args.cluster, args.node)
+    control.check_node(info, control.nodes_of(info), args.node)
+    return info, Path(info.run)
 
 
 def console(args: argparse.Namespace) -> int:
-    """Prints what a node wrote to its console."""
-    entry, run = _entry_of_node(args)
+    """Print a node's console output."""
+    info, run = _cluster_of_node(args)
     path = run / "consoles" / f"{args.node}.log"
     try:
         stream = path.open("rb")
@@ -123,11 +123,11 @@ def console(args: argparse.Namespace) -> int:
             chunk = stream.read()
             if chunk:
                 _write(chunk)
-            elif entry.pid not in [other.pid for other in control.living()]:
-                say(f"{entry.name} has been taken down")
+            elif info.pid not in [other.pid for other in control.running_clusters()]:
+                log_progress(f"{info.name} has been taken down")
                 break
             else:
-                HOST_CLOCK.sleep(_LOOK_AGAIN)
+                HOST_CLOCK.sleep(_POLL_INTERVAL_S)
     return 0
 
 
@@ -137,30 +137,30 @@ def _write(text: bytes) -> None:
 
 
 def down(args: argparse.Namespace) -> int:
-    """Takes clusters down and prints what their runs came to."""
+    """Take clusters down, and print their verdicts."""
     if args.all:
         if args.cluster:
-            raise ClusterError("down: name a cluster or say --all, not both")
-        chosen = control.living()
+            raise ClusterError("down: name a cluster or give --all, not both")
+        chosen = control.running_clusters()
         if not chosen:
             print("no cluster is up")
     else:
         chosen = [control.find(args.cluster)]
-    return max([_down(entry) for entry in chosen], default=0)
+    return max([_down(info) for info in chosen], default=0)
 
 
-def _down(entry: control.Standing) -> int:
-    if not entry.ready:
-        # it has no socket yet; it takes down what it has on SIGTERM, and who waits for it is told
-        control.stop_coming_up(entry)
-        print(f"{entry.name} was still coming up: stopped (run folder: {entry.run})")
+def _down(info: control.ClusterInfo) -> int:
+    if not info.ready:
+        # It has no socket yet. On SIGTERM it cleans up and informs the waiting `fenceline up`.
+        control.stop_starting_cluster(info)
+        print(f"{info.name} was still coming up: stopped (run folder: {info.run})")
         return 0
-    say(f"{entry.name}: judging and taking down")
-    result: dict[str, Any] = control.ask(entry, "down", within=300.0)
+    log_progress(f"{info.name}: judging and taking down")
+    result: dict[str, Any] = control.request(info, "down", timeout_s=300.0)
     judgement = result["judgement"]
-    print(f"{entry.name} has been taken down")
-    print(judgement_text(judgement) if judgement else f"no verdict: see {entry.run}/supervisor.log")
-    print(f"run folder: {entry.run}; judge it again: fenceline judge {entry.run}")
+    print(f"{info.name} has been taken down")
+    print(judgement_text(judgement) if judgement else f"no verdict: see {info.run}/supervisor.log")
+    print(f"run folder: {info.run}; judge it again: fenceline judge {info.run}")
     for problem in result["problems"]:
-        say(f"not removed: {problem}; try `fenceline reap`")
+        log_progress(f"not removed: {problem}; try `fenceline reap`")
     return 1 if result["problems"] else 0

@@ -1,4 +1,4 @@
-"""``fault list``, ``fault inject`` and ``fault heal``."""
+"""The commands ``fault list``, ``fault inject`` and ``fault heal``."""
 
 from __future__ import annotations
 
@@ -9,61 +9,61 @@ import textwrap
 from collections.abc import Sequence
 from typing import Any
 
-from fenceline.cli.commands.cluster import say
-from fenceline.cli.commands.show import fault_text
+from fenceline.cli.commands.cluster import log_progress
+from fenceline.cli.commands.formatting import fault_text
 from fenceline.core.errors import FaultError
 from fenceline.faults.parameters import default_of, help_of, parse_parameters, types_of
 from fenceline.lab import control
 
-_FAULT_WITHIN = 900.0  # s: healing may wait for an emulated machine to boot
+_FAULT_TIMEOUT_S = 900.0  # Healing may have to wait for an emulated machine to boot.
 
 
 def describe(cls: type) -> list[str]:
-    """A fault for ``fault list``: how to write it, what it does, what its parameters take."""
+    """Return the lines of ``fault list`` for the fault class ``cls``: its usage, its summary and its parameters."""
     defaults = {name: default_of(cls, name) for name in types_of(cls)}
-    words = [
+    arguments = [
         f"{name}={name.upper()}" if default is None else f"[{name}={default}]"
         for name, default in defaults.items()
     ]
-    told = " ".join((cls.__doc__ or "").strip().partition("\n\n")[0].split())
-    summary = re.sub(r"``(\w+)``", lambda match: match[1].upper(), re.split(r"(?<=[.])\s(?=[A-Z`])", told)[0])
+    first_paragraph = " ".join((cls.__doc__ or "").strip().partition("\n\n")[0].split())
+    summary = re.sub(r"``(\w+)``", lambda match: match[1].upper(), re.split(r"(?<=[.])\s(?=[A-Z`])", first_paragraph)[0])
     return [
-        " ".join([cls.name, *words]),
+        " ".join([cls.name, *arguments]),
         *textwrap.wrap(summary, 116, initial_indent="    ", subsequent_indent="    ", break_on_hyphens=False),
         *[f"      {name}: {help_of(cls, name)}" for name in defaults],
     ]
 
 
 def parameters_of(cls: type, pairs: Sequence[str]) -> dict[str, Any]:
-    """``key=value`` words as parameters for the fault ``cls``, of the types that it declares.
+    """Parse ``KEY=VALUE`` arguments as the typed parameters of the fault class ``cls``.
 
     Raises:
-        FaultError: not such a word, or not a parameter of this fault, or one is missing.
+        FaultError: If one is malformed, unknown, repeated or missing.
     """
     types = types_of(cls)
     usage = describe(cls)[0]
-    found: dict[str, str] = {}
+    values: dict[str, str] = {}
     for pair in pairs:
         key, separator, value = pair.partition("=")
         if not separator or key not in types or not value:
             raise FaultError(f"{pair!r} is not key=value with a parameter of {cls.name}; write: {usage}")
-        if key in found:
+        if key in values:
             raise FaultError(f"{key} is given twice; write: {usage}")
-        found[key] = value
-    missing = [name for name in types if name not in found and default_of(cls, name) is None]
+        values[key] = value
+    missing = [name for name in types if name not in values and default_of(cls, name) is None]
     if missing:
         raise FaultError(f"{cls.name} needs {', '.join(missing)}; write: {usage}")
     try:
-        return parse_parameters(cls, found)
+        return parse_parameters(cls, values)
     except ValueError as error:
         raise FaultError(f"fault {cls.name}: {error}; write: {usage}") from error
 
 
 def fault_class(name: str) -> type:
-    """The fault called ``name``.
+    """Return the class of the fault ``name``.
 
     Raises:
-        FaultError: there is none.
+        FaultError: If there is none.
     """
     from fenceline.faults import FAULTS
 
@@ -73,7 +73,7 @@ def fault_class(name: str) -> type:
 
 
 def list_faults(args: argparse.Namespace) -> int:
-    """Prints every fault that there is, or those in whose names ``args.word`` is."""
+    """Print the faults whose names contain ``args.word``."""
     from fenceline.faults import FAULTS
 
     chosen = [name for name in FAULTS if args.word in name]
@@ -84,25 +84,25 @@ def list_faults(args: argparse.Namespace) -> int:
 
 
 def inject(args: argparse.Namespace) -> int:
-    """Injects a fault and waits until it is confirmed."""
+    """Inject a fault, and wait until it is confirmed."""
     from fenceline.faults import make_fault
 
     parameters = parameters_of(fault_class(args.name), args.parameters)
-    make_fault(args.name, **parameters)  # what is out of its range is said before a cluster is looked for
-    entry = control.find(args.cluster)
-    say(f"injecting {args.name}, and waiting until it is seen to have taken effect")
-    done = control.ask(entry, "inject", _FAULT_WITHIN, fault=args.name, parameters=parameters)
-    print(json.dumps(done) if args.json else f"fault {fault_text(done)}")
+    make_fault(args.name, **parameters)  # Report invalid values before looking for a cluster.
+    info = control.find(args.cluster)
+    log_progress(f"injecting {args.name}, and waiting for its confirmation")
+    injected = control.request(info, "inject", _FAULT_TIMEOUT_S, fault=args.name, parameters=parameters)
+    print(json.dumps(injected) if args.json else f"fault {fault_text(injected)}")
     return 0
 
 
 def heal(args: argparse.Namespace) -> int:
-    """Heals one fault or all."""
-    entry = control.find(args.cluster)
-    say("healing, and waiting until it is seen to be healed")
-    done = control.ask(entry, "heal", _FAULT_WITHIN, fault=args.fault)
-    for fault in done:
+    """Heal one fault, or all."""
+    info = control.find(args.cluster)
+    log_progress("healing, and waiting for the confirmation")
+    healed = control.request(info, "heal", _FAULT_TIMEOUT_S, fault=args.fault)
+    for fault in healed:
         print(f"healed {fault['id']}: {fault['fault']} after {fault['age_s']:.1f} s")
-    if not done:
-        print("no fault is in force")
+    if not healed:
+        print("no fault is active")
     return 0

@@ -11,7 +11,7 @@ import socket
 import sys
 from typing import Any
 
-from fenceline.cli.commands.cluster import say
+from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.core.project import current_project
@@ -34,11 +34,11 @@ def scheduler(args: argparse.Namespace) -> int:
     from fenceline.chaos.workers.tls import endpoint
 
     package = distributed()
-    where = endpoint(args.address, args.certificates, "scheduler")
+    location = endpoint(args.address, args.certificates, "scheduler")
 
     async def serve() -> None:
-        async with _without_http(package.Scheduler)(protocol=where.protocol, host=where.bracketed_host, port=where.port,
-                                                    security=where.security, dashboard=False) as server:
+        async with _without_http(package.Scheduler)(protocol=location.protocol, host=location.bracketed_host, port=location.port,
+                                                    security=location.security, dashboard=False) as server:
             await _until_stopped(server, f"scheduler at {server.address}")
     try:
         asyncio.run(serve())
@@ -60,9 +60,9 @@ def worker(args: argparse.Namespace) -> int:
     if args.scheduler == STDIN:
         return _serve_pipe()
     package = distributed()
-    where = endpoint(args.scheduler, args.certificates, "worker")
+    location = endpoint(args.scheduler, args.certificates, "worker")
     try:  # dask would end with a traceback
-        socket.getaddrinfo(where.host, where.port)
+        socket.getaddrinfo(location.host, location.port)
     except (OSError, ValueError) as error:
         raise unreachable(args.scheduler, error) from error
     _prepare_host()
@@ -71,8 +71,8 @@ def worker(args: argparse.Namespace) -> int:
     async def serve() -> None:
         # A worker listens too. Without TLS it must do so on loopback only.
         async with _without_http(package.Worker)(
-                where.address, security=where.security, protocol=where.protocol,
-                host=None if where.protocol == "tls" else where.bracketed_host,
+                location.address, security=location.security, protocol=location.protocol,
+                host=None if location.protocol == "tls" else location.bracketed_host,
                 nthreads=args.clusters, resources={CLUSTER: args.clusters}, name=args.name or platform.node(),
                 dashboard=False, death_timeout=args.patience, local_directory=cache_dir() / "dask") as joined:
             await _until_stopped(joined, f"{joined.name}: {args.clusters} clusters at a time for {args.scheduler}")
@@ -120,5 +120,5 @@ async def _until_stopped(server: Any, greeting: str) -> None:
     finished = asyncio.ensure_future(server.finished())
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         asyncio.get_running_loop().add_signal_handler(number, finished.cancel)
-    say(greeting)
+    log_progress(greeting)
     await asyncio.wait([finished])

@@ -1,25 +1,25 @@
-"""``report`` and ``compare``: the figures of all runs."""
+"""The commands ``report``, ``compare`` and ``matrix``, which analyse many runs."""
 
 from __future__ import annotations
 
 import argparse
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import runs_dir, say
+from fenceline.cli.commands.cluster import runs_dir, log_progress
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 
 
-class NoHistory(FencelineError):
-    """Nothing there that could be reported or compared."""
+class NoHistoryError(FencelineError):
+    """There are no usable runs to report or compare."""
 
 
-def _no_runs(base: Path) -> NoHistory:
-    return NoHistory(f"no finished runs in {base}: make some with pytest, or name their folder with --runs-dir")
+def _no_runs(base: Path) -> NoHistoryError:
+    return NoHistoryError(f"no finished runs in {base}: run pytest first, or name their folder with --runs-dir")
 
 
 def report(args: argparse.Namespace) -> int:
-    """Writes the page of all runs."""
+    """Write the history page."""
     import sqlite3
 
     from fenceline.report import history
@@ -31,29 +31,29 @@ def report(args: argparse.Namespace) -> int:
     path = Path(args.history) if args.history else confined(base.parent, history.NAME)
     target = Path(args.output) if args.output else confined(base.parent, "history.html")
     if not path.is_file() and not any(base.glob("*/verdict.json")):
-        raise _no_runs(base)  # before there is an empty history
+        raise _no_runs(base)  # Check first, so that no empty history is created.
     try:
         with history.opened(path) as db:
-            fresh = history.gather(db, base)
-            found = history.runs(db)
-        if not found:
+            new_count = history.gather(db, base)
+            runs = history.runs(db)
+        if not runs:
             raise _no_runs(base)
-        target.write_text(history_page(found, target.parent.resolve()))
+        target.write_text(history_page(runs, target.parent.resolve()))
     except sqlite3.Error as error:
-        raise NoHistory(f"{path}: not a usable history: {error}") from error
-    say(f"{len(found)} runs, {fresh} of them new in {path}")
+        raise NoHistoryError(f"{path}: not a usable history: {error}") from error
+    log_progress(f"{len(runs)} runs, {new_count} of them new in {path}")
     print(target)
     try:
         print(allure_html(results_folder(args.allure, base.parent), confined(target.parent, "allure.html")))
     except NoAllure as error:
         if args.allure:
             raise
-        say(error.message)
+        log_progress(error.message)
     return 0
 
 
 def compare(args: argparse.Namespace) -> int:
-    """Says whether failover became slower from one set of runs to another: 1 if it did, 3 if they don't tell."""
+    """Compare two sets of runs. Return 1 if failover became slower, and 3 if there is too little data."""
     from fenceline.report import history
     from fenceline.report.compare import compare as compared
     from fenceline.report.compare import comparison_text
@@ -63,24 +63,24 @@ def compare(args: argparse.Namespace) -> int:
         try:
             sides.append(history.load(source))
         except (OSError, ValueError) as error:
-            raise NoHistory(f"{source}: {getattr(error, 'strerror', None) or error}") from error
-    found = [one for one in compared(*sides, any_host=args.any_host) if one.before is not None or one.after is not None]
-    if not found:
-        say("the two have no scenario in common that had a failover"
+            raise NoHistoryError(f"{source}: {getattr(error, 'strerror', None) or error}") from error
+    comparisons = [comparison for comparison in compared(*sides, any_host=args.any_host) if comparison.before is not None or comparison.after is not None]
+    if not comparisons:
+        log_progress("the two have no scenario in common that had a failover"
             + ("" if args.any_host else " on the same host; across hosts: --any-host"))
         return 3
-    print(comparison_text(found))
-    slower = [one for one in found if one.answer == "slower"]
+    print(comparison_text(comparisons))
+    slower = [comparison for comparison in comparisons if comparison.answer == "slower"]
     if slower:
-        say(f"slower: {', '.join(one.series.scenario for one in slower)}")
-    elif all(one.answer == "too few" for one in found):
-        say("too few runs to tell anything: at least 4 of each that passed (pytest --repeat)")
+        log_progress(f"slower: {', '.join(comparison.series.scenario for comparison in slower)}")
+    elif all(comparison.answer == "too few" for comparison in comparisons):
+        log_progress("too few runs to compare: each side needs at least 4 that passed (pytest --repeat)")
         return 3
     return int(bool(slower))
 
 
 def matrix(args: argparse.Namespace) -> int:
-    """Prints which check caught which planted defect; 1 if one was missed, or a clean cluster raised an alarm."""
+    """Print which invariant caught which seeded defect. Return 1 for a missed defect or a false alarm."""
     from fenceline.report.matrix import matrix as rows_of
     from fenceline.report.matrix import matrix_markdown, matrix_text
 

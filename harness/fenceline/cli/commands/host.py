@@ -1,39 +1,39 @@
-"""``doctor``, ``image``, ``kernel`` and ``reap``: what concerns the host."""
+"""The commands ``doctor``, ``image``, ``kernel`` and ``reap``."""
 
 from __future__ import annotations
 
 import argparse
 from datetime import datetime
 
-from fenceline.cli.commands.cluster import absolute, say
+from fenceline.cli.commands.cluster import absolute, log_progress
 from fenceline.core.errors import HostError
 from fenceline.core.project import current_project
 from fenceline.lab import control
 
 
 def doctor(args: argparse.Namespace) -> int:
-    """Prints what this host can do and what is missing."""
+    """Print what this host supports and what is missing."""
     from fenceline.machines.doctor.report import examine, format_report
     from fenceline.machines.doctor.host_info import HostInfo
 
-    found = examine(HostInfo())
-    print(format_report(found))
-    return 0 if found.is_ready else 1
+    diagnosis = examine(HostInfo())
+    print(format_report(diagnosis))
+    return 0 if diagnosis.is_ready else 1
 
 
 def image_build(args: argparse.Namespace) -> int:
-    """Builds the guest images of a topology, or the one that most have, unless they are cached."""
+    """Build the guest images of a topology, or the standard image, unless they are cached."""
     from fenceline.machines.image.guest_image import ensure_image
     from fenceline.machines.image.store import disk_usage
     from fenceline.model.guest import Guest
     from fenceline.model.load import load_topology
 
-    over = Guest(debs=absolute(args.deb))
+    extra_packages = Guest(debs=absolute(args.deb))
     guests = [Guest()]
     if args.topology is not None:
         topology = load_topology(args.topology, current_project().topologies)
         guests = topology.guests
-    images = [ensure_image(say, over.merged_over(guest)) for guest in guests if not guest.image]
+    images = [ensure_image(log_progress, extra_packages.merged_over(guest)) for guest in guests if not guest.image]
     for image in dict.fromkeys(images):
         print(f"path: {image.rootfs.parent}\nkey:  {image.key}\n"
               f"size: {disk_usage(image.rootfs.parent) / 2**20:.0f} MiB")
@@ -41,7 +41,7 @@ def image_build(args: argparse.Namespace) -> int:
 
 
 def image_prune(args: argparse.Namespace) -> int:
-    """Removes the images that neither this installation's recipe nor a topology of this project asks for."""
+    """Remove the cached images that no known topology needs."""
     from fenceline.machines.image.guest_image import recipe_key
     from fenceline.machines.image.store import prune, list_images
     from fenceline.machines.image.rootfs import ImageError
@@ -52,22 +52,22 @@ def image_prune(args: argparse.Namespace) -> int:
         try:
             wanted |= {recipe_key(guest) for guest in load_topology(str(path)).guests}
         except (TopologyError, ImageError) as error:
-            # who can't be read may want any of them
+            # A topology that cannot be read might need any image.
             raise HostError(f"nothing is removed: {error}") from error
-    found = list_images(wanted)
-    removed = [] if args.dry_run else [image.key for image in prune(found)]
-    for image in found:
-        state = image.keep_reason or ("removed" if image.key in removed else "would go" if args.dry_run else "in use")
+    images = list_images(wanted)
+    removed = [] if args.dry_run else [image.key for image in prune(images)]
+    for image in images:
+        state = image.keep_reason or ("removed" if image.key in removed else "would be removed" if args.dry_run else "in use")
         day = datetime.fromtimestamp(image.used_ns / 1e9).astimezone().strftime("%Y-%m-%d")
         print(f"{image.key}  {image.release:<8}  {image.size / 2**20:5.0f} MiB  last used {day}  {state}")
-    freed = sum(image.size for image in found if not image.keep_reason and (args.dry_run or image.key in removed))
+    freed = sum(image.size for image in images if not image.keep_reason and (args.dry_run or image.key in removed))
     print(f"{'would free' if args.dry_run else 'freed'}: {freed / 2**20:.0f} MiB of "
-          f"{sum(image.size for image in found) / 2**20:.0f} MiB")
+          f"{sum(image.size for image in images) / 2**20:.0f} MiB")
     return 0
 
 
 def image_path(args: argparse.Namespace) -> int:
-    """Prints where the guest image is."""
+    """Print the folder of the standard guest image."""
     from fenceline.machines.image.guest_image import find_image, recipe_key
 
     image = find_image()
@@ -80,7 +80,7 @@ def image_path(args: argparse.Namespace) -> int:
 
 
 def image_unit(args: argparse.Namespace) -> int:
-    """Prints the unit that lets a node's seed into an image of the user's own."""
+    """Print the systemd unit that applies a node's configuration in a user's own image."""
     from fenceline.guest.foreign import unit
 
     print(unit(), end="")
@@ -88,7 +88,7 @@ def image_unit(args: argparse.Namespace) -> int:
 
 
 def image_key(args: argparse.Namespace) -> int:
-    """Prints the key of the guest image of this installation."""
+    """Print the cache key of the standard guest image."""
     from fenceline.machines.image.guest_image import recipe_key
 
     print(recipe_key())
@@ -96,17 +96,17 @@ def image_key(args: argparse.Namespace) -> int:
 
 
 def kernel_build(args: argparse.Namespace) -> int:
-    """Builds the kernel of machines in virtual time unless it is cached."""
+    """Build the virtual driver's kernel, unless it is cached."""
     from fenceline.core.progress import Progress
     from fenceline.machines.kinds import kernel_compiler
 
-    kernel = kernel_compiler().compile_kernel(Progress(say))
+    kernel = kernel_compiler().compile_kernel(Progress(log_progress))
     print(f"path:   {kernel.binary}\nsource: {kernel.source}\nkey:    {kernel.recipe}")
     return 0
 
 
 def kernel_path(args: argparse.Namespace) -> int:
-    """Prints where the kernel of machines in virtual time is."""
+    """Print the path of the virtual driver's kernel."""
     from fenceline.machines.kinds import kernel_compiler
 
     kind = kernel_compiler()
@@ -118,7 +118,7 @@ def kernel_path(args: argparse.Namespace) -> int:
 
 
 def kernel_key(args: argparse.Namespace) -> int:
-    """Prints the key of the kernel's recipe of this installation."""
+    """Print the cache key of the virtual driver's kernel."""
     from fenceline.machines.kinds import kernel_compiler
 
     print(kernel_compiler().kernel_key())
@@ -126,22 +126,22 @@ def kernel_key(args: argparse.Namespace) -> int:
 
 
 def reap(args: argparse.Namespace) -> int:
-    """Removes what dead runs left."""
+    """Remove what killed runs have left."""
     from fenceline.journal.reap import reap as reap_journals
 
     removed = [f"cluster {name}: its name and socket" for name in control.remove_dead()]
     problems = []
     alive = 0
-    for done in reap_journals():
-        alive += done.alive
-        removed += [f"{done.journal.stem}: {thing}" for thing in done.undone]
-        problems += [f"{done.journal}: {problem}" for problem in done.problems]
+    for result in reap_journals():
+        alive += result.alive
+        removed += [f"{result.journal.stem}: {item}" for item in result.undone]
+        problems += [f"{result.journal}: {problem}" for problem in result.problems]
     for line in removed:
         print(f"removed {line}")
     if alive:
-        print(f"left alone: {alive} living {'run' if alive == 1 else 'runs'}")
+        print(f"left alone: {alive} active {'run' if alive == 1 else 'runs'}")
     if not removed and not problems:
         print("nothing to remove")
     for problem in problems:
-        say(f"fenceline: not removed: {problem}")
+        log_progress(f"fenceline: not removed: {problem}")
     return 1 if problems else 0

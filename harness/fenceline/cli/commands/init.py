@@ -1,4 +1,4 @@
-"""``init``: a project to begin with."""
+"""The command ``init``, which creates a project."""
 
 from __future__ import annotations
 
@@ -7,60 +7,57 @@ import tomllib
 from importlib.metadata import version
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import say
+from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
 
-_SKELETON = Path(__file__).with_name("project")
-#: Each file of a project, and what it is made of.
+_TEMPLATES = Path(__file__).with_name("project")
+#: The template of each file of a project.
 _FILES = {"features/first.feature": "features/first.feature", "topologies/my-web.yaml": "topologies/my-web.yaml",
           "pytest.ini": "pytest.ini", ".gitignore": "gitignore"}
-#: Where each place that runs CI looks for its file, and what that is made of.
+#: For each CI service: the path of its file, and the template.
 CI = {"github": (".github/workflows/fenceline.yml", "ci/github.yml"), "gitlab": (".gitlab-ci.yml", "ci/gitlab.yml"),
       "jenkins": ("Jenkinsfile", "ci/Jenkinsfile")}
-#: What they play at night.
+#: The plan of the nightly campaign.
 _PLAN = "nightly.yaml"
-#: Makes what the files for CI name.
+#: The command that builds the wheel which the CI files install.
 _WHEEL = "pip wheel --no-deps -w vendor /path/to/fenceline"
 
 
-class InTheWay(FencelineError):
-    """A project can't be made there."""
+class ExistingFilesError(FencelineError):
+    """The project would overwrite or hide existing files."""
 
 
 def init(args: argparse.Namespace) -> int:
-    """Makes a project, with the file for ``args.ci``; nothing that is there is written over.
+    """Create a project, with the file for the CI service ``args.ci``.
 
     Raises:
-        InTheWay: something is there that would be; nothing has been written then.
+        ExistingFilesError: If a file exists already. Nothing has been written then.
     """
     folder = Path(args.folder)
     files = dict(_FILES)
     if args.ci != "none":
         name, source = CI[args.ci]
         files |= {name: source, _PLAN: _PLAN}
-    taken = [name for name in files if (folder / name).exists() or (folder / name).is_symlink()]
+    existing = [name for name in files if (folder / name).exists() or (folder / name).is_symlink()]
     if _has_pytest_settings(folder / "pyproject.toml"):
-        taken.append("pyproject.toml (pytest.ini would hide its pytest settings)")
-    if taken:
-        raise InTheWay(f"in the way in {folder}: {', '.join(taken)}; nothing was written. "
-                       "Name a folder of its own: fenceline init DIR")
+        existing.append("pyproject.toml (pytest.ini would hide its pytest settings)")
+    if existing:
+        raise ExistingFilesError(f"{folder} already has {', '.join(existing)}; nothing was written. Name another folder: fenceline init DIR")
     for name, source in files.items():
         target = folder / name
         target.parent.mkdir(parents=True, exist_ok=True)
         with target.open("x", encoding="utf-8") as file:
-            file.write(_filled((_SKELETON / source).read_text(encoding="utf-8")))
+            file.write(_fill_in((_TEMPLATES / source).read_text(encoding="utf-8")))
         print(target)
-    say("next:\n" + (f"  cd {folder}\n" if folder != Path(".") else "")
-        + (f"  {_WHEEL}   # what CI installs: to be committed\n" if args.ci != "none" else "")
-        + "  fenceline doctor          # what this host lacks\n"
-          "  fenceline image build     # once, some minutes\n"
-          "  pytest                    # features/first.feature on machines")
+    log_progress("next:\n" + (f"  cd {folder}\n" if folder != Path(".") else "")
+        + (f"  {_WHEEL}   # commit this wheel: CI installs it\n" if args.ci != "none" else "")
+        + "  fenceline doctor          # check this host\n" "  fenceline image build     # once, about five minutes\n" "  pytest                    # run features/first.feature")
     return 0
 
 
-def _filled(text: str) -> str:
-    from fenceline.machines.doctor.host_info import host_packages
+def _fill_in(text: str) -> str:
+    from fenceline.host.packages import host_packages
 
     return text.replace("@VERSION@", version(DISTRIBUTION)).replace("@PACKAGES@", " ".join(host_packages()))
 
@@ -71,4 +68,4 @@ def _has_pytest_settings(pyproject: Path) -> bool:
     except (FileNotFoundError, NotADirectoryError):
         return False
     except (OSError, ValueError) as error:
-        raise InTheWay(f"{pyproject}: {error}") from error
+        raise ExistingFilesError(f"{pyproject}: {error}") from error

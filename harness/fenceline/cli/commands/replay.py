@@ -1,4 +1,4 @@
-"""``replay``: a saved run in virtual time once more, up to a moment."""
+"""The command ``replay``."""
 
 from __future__ import annotations
 
@@ -6,48 +6,47 @@ import argparse
 import tempfile
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import runs_dir, say
+from fenceline.cli.commands.cluster import runs_dir, log_progress
 from fenceline.core.project import current_project
 
-DEPARTED = 1
+DIVERGED = 1
 
 
 def replay(args: argparse.Namespace) -> int:
-    """Plays a saved run again, stops its world at a moment, and hands it over."""
+    """Replay a saved run up to a moment, and then open the prompt or run the commands of ``--exec``."""
     from fenceline.cli.commands.runs import run_folder
-    from fenceline.replay.halt import Halt, Over, parse_moment
+    from fenceline.replay.debugger import Debugger, QuitReplay, parse_breakpoint
     from fenceline.replay.prompt import Prompt
-    from fenceline.replay.saved import NotRepeatable, check_trust, differences, load_saved, play
+    from fenceline.replay.saved_run import NotReplayableError, check_trust, differences, load_saved, run_again
 
-    moment = parse_moment(args.until)
+    moment = parse_breakpoint(args.until)
     saved = load_saved(run_folder(args.run_folder, runs_dir(args.runs_dir)).absolute())
     project = current_project()
     check_trust(saved, project)
     if (differing := differences(saved)) and not args.anyway:
-        raise NotRepeatable(f"{saved.folder}: not what is here: " + "; ".join(differing) +
-                            "; or --anyway: the event log says whether it is the same all the same")
+        raise NotReplayableError(f"{saved.folder}: this installation differs in " + "; ".join(differing) + "; --anyway replays it regardless, and reports where it diverges")
     prompt = Prompt()
 
-    def look(halt: Halt) -> None:
+    def on_pause(debugger: Debugger) -> None:
         if not args.exec:
-            prompt(halt)
+            prompt(debugger)
             return
-        say(f"it is {halt.now_ns / 1e9:.9f} s; {halt.course.told}")
+        log_progress(f"it is {debugger.now_ns / 1e9:.9f} s; {debugger.comparison.summary}")
         for node, command in args.exec:
-            prompt.do(halt, f"exec {node} {command}")
-        raise Over
+            prompt.execute(debugger, f"exec {node} {command}")
+        raise QuitReplay
 
-    halt = Halt(saved.lines, moment, look)
+    debugger = Debugger(saved.lines, moment, on_pause)
     with tempfile.TemporaryDirectory(prefix="fl-replay-") as scratch:
         try:
-            play(saved, project, Path(scratch), halt.watch, say)
+            run_again(saved, project, Path(scratch), debugger.watch, log_progress)
         except KeyboardInterrupt:
-            if not halt.stopped:
+            if not debugger.pause_count:
                 raise
-    if not halt.stopped:
-        say(f"the run ended before {moment}: {halt.course.told}")
-        return DEPARTED
-    if halt.course.departure:
-        say(halt.course.departure)
-        return DEPARTED
+    if not debugger.pause_count:
+        log_progress(f"the run ended before {moment}: {debugger.comparison.summary}")
+        return DIVERGED
+    if debugger.comparison.divergence:
+        log_progress(debugger.comparison.divergence)
+        return DIVERGED
     return 0

@@ -1,4 +1,4 @@
-"""``judge`` and ``topology``: what needs no cluster and no root."""
+"""The commands ``judge`` and ``topology``. They need neither a cluster nor root."""
 
 from __future__ import annotations
 
@@ -6,23 +6,24 @@ import argparse
 import json
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import runs_dir, say
-from fenceline.cli.commands.show import judgement_text
+from fenceline.cli.commands.cluster import runs_dir, log_progress
+from fenceline.cli.commands.formatting import judgement_text
 from fenceline.core.errors import FencelineError
 from fenceline.core.project import current_project
 
-#: The exit status of ``judge`` for each verdict; 2 is also that of a usage error: no statement at all.
+#: The exit status of ``judge`` for each verdict. BROKEN shares 2 with usage errors: neither says anything about the
+#: cluster.
 EXIT = {"PASS": 0, "FAIL": 1, "BROKEN": 2, "INVALID": 3, "UNKNOWN": 4}
 
 
-class NoRun(FencelineError):
-    """Not a saved run."""
+class NoRunError(FencelineError):
+    """The argument is not a saved run."""
 
     status = 2
 
 
 def judge(args: argparse.Namespace) -> int:
-    """Judges a saved run again."""
+    """Judge a saved run again, and print the result."""
     from fenceline.judge import judge_folder, judgement_to_json
     from fenceline.model.run_folder import reporting_bad_events
     from fenceline.report.untrusted import printable
@@ -31,28 +32,33 @@ def judge(args: argparse.Namespace) -> int:
     try:
         judgement = judge_folder(folder)
     except ValueError as error:
-        raise NoRun(f"not an event log: {error}") from error
+        raise NoRunError(f"not an event log: {error}") from error
     except OSError as error:
-        raise NoRun(f"{folder}: {error.filename or ''}: {error.strerror}") from error
+        raise NoRunError(f"{folder}: {error.filename or ''}: {error.strerror}") from error
     with reporting_bad_events(folder):
         text = judgement_to_json(judgement)
         print(text if args.json else printable(judgement_text(json.loads(text))))
-    _compare(folder, str(judgement.verdict))
+    _warn_if_verdict_changed(folder, str(judgement.verdict))
     return EXIT[judgement.verdict]
 
 
 def run_folder(name: str, base: Path) -> Path:
+    """Return the run folder ``name``, which is a path or a name in ``base``.
+
+    Raises:
+        NoRunError: If there is none.
+    """
     for folder in (Path(name), base / name):
         if (folder / "events.jsonl").is_file():
             if not (folder / "topology.yaml").is_file():
-                raise NoRun(f"{folder}: no topology.yaml: what was promised is not known")
+                raise NoRunError(f"{folder}: no topology.yaml, which the judge needs")
             return folder
-    raise NoRun(
+    raise NoRunError(
         f"no run {name!r}: a folder with events.jsonl and topology.yaml, by its path or its name in {base}"
     )
 
 
-def _compare(folder: Path, verdict: str) -> None:
+def _warn_if_verdict_changed(folder: Path, verdict: str) -> None:
     from fenceline.model.documents import parse_json
     from fenceline.model.run_folder import read_run_file
 
@@ -61,11 +67,11 @@ def _compare(folder: Path, verdict: str) -> None:
     except (OSError, ValueError, KeyError, TypeError):
         return
     if saved != verdict and isinstance(saved, str) and saved in EXIT:
-        say(f"the saved verdict was {saved}: the judge has changed since, or the run went on")
+        log_progress(f"the saved verdict was {saved}: the judge has changed since, or the run continued")
 
 
 def topology_check(args: argparse.Namespace) -> int:
-    """Says what is wrong with each topology, all at once; 2 where something is."""
+    """Validate each topology, and report all errors. Return 2 if there are any."""
     from fenceline.model.load import TopologyError, load_topology
 
     status = 0
@@ -73,7 +79,7 @@ def topology_check(args: argparse.Namespace) -> int:
         try:
             topology = load_topology(file, current_project().topologies)
         except TopologyError as error:
-            say(f"fenceline: {error}")
+            log_progress(f"fenceline: {error}")
             status = 2
             continue
         print(
@@ -86,7 +92,7 @@ def topology_check(args: argparse.Namespace) -> int:
 
 
 def topology_schema(args: argparse.Namespace) -> int:
-    """Prints the JSON Schema of topology files."""
+    """Print the JSON Schema of topology files."""
     from fenceline.model.load import topology_schema as schema
 
     print(json.dumps(schema(), indent=2))
@@ -94,7 +100,7 @@ def topology_schema(args: argparse.Namespace) -> int:
 
 
 def topology_list(args: argparse.Namespace) -> int:
-    """Prints the project's own topologies and those that come with Fenceline."""
+    """Print the project's topologies and the shipped ones."""
     from fenceline.model.load import TopologyError, known_topologies, load_topology
 
     for path in known_topologies(current_project().topologies):

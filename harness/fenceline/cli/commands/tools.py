@@ -1,4 +1,6 @@
-"""``ssh``, ``exec``, ``cp``, ``ssh-config``, ``inventory`` and ``note``: other people's tools on a standing cluster."""
+"""The commands ``ssh``, ``exec``, ``cp``, ``ssh-config``, ``inventory`` and ``note``, which let other tools reach a
+cluster.
+"""
 
 from __future__ import annotations
 
@@ -17,74 +19,72 @@ from fenceline.lab import control
 from fenceline.model.load import load_run_topology
 from fenceline.model.topology import Topology
 
-_COMMAND_WITHIN = 3600.0  # s of real time: a world in virtual time takes as long as the host is busy
-#: Inside the fabric: names of machines mean what they mean there, for every program, and ssh needs no option. Who runs
-#: this has mounts of his own.
-_NAMES = (f'mount --bind "$0/{HOSTS}" /etc/hosts && if [ -e /etc/ssh/ssh_config ]; then mount --bind "$0/{SSH_CONFIG}" '
+_COMMAND_TIMEOUT_S = 3600.0  # In real time, which a command in virtual time can need much of on a busy host.
+#: Runs in a private mount namespace. It makes machine names resolve, and lets ssh work without options.
+_RESOLVE_NAMES_SCRIPT = (f'mount --bind "$0/{HOSTS}" /etc/hosts && if [ -e /etc/ssh/ssh_config ]; then mount --bind "$0/{SSH_CONFIG}" '
           '/etc/ssh/ssh_config; fi && exec "$@"')
 
 
-def standing(name: str | None, node: str | None = None) -> tuple[control.Standing, Topology]:
-    """The cluster that a command is about, with machines that this host's programs can speak to.
+def reachable_cluster(name: str | None, node: str | None = None) -> tuple[control.ClusterInfo, Topology]:
+    """Return a running cluster that host programs can reach, and its topology.
 
     Raises:
-        ControlError: see ``control.find``.
-        ClusterError: it is still coming up, or has no network of this host's.
-        HostError: what it takes is not installed, or not allowed.
+        ControlError: See ``control.find``.
+        ClusterError: If it is still starting, or runs in virtual time.
+        HostError: If it belongs to another user, or ip or ssh is not installed.
     """
-    entry = control.find(name, node)
-    if not entry.ready:
-        raise ClusterError(f"{entry.name} is still coming up; wait for `fenceline up`")
-    if not os.access(entry.folder, os.X_OK):
-        raise HostError(f"{entry.folder} is another user's: do this as the one who said `fenceline up`")
-    if not (Path(entry.folder) / ENTER).exists():
-        raise ClusterError(f"{entry.name} has no network of this host's: the driver {entry.driver} keeps its machines "
-                           "to itself; `fenceline ssh NODE COMMAND` works there too")
+    info = control.find(name, node)
+    if not info.ready:
+        raise ClusterError(f"{info.name} is still coming up; wait for `fenceline up`")
+    if not os.access(info.folder, os.X_OK):
+        raise HostError(f"{info.folder} belongs to another user: run this as the user who ran `fenceline up`")
+    if not (Path(info.folder) / ENTER).exists():
+        raise ClusterError(f"{info.name} has no network on this host, because it uses the driver {info.driver}; `fenceline ssh NODE COMMAND` works with every driver")
     for program, package in (("ip", "iproute2"), ("ssh", "openssh-client")):
         if shutil.which(program, path=search_path()) is None:
             raise HostError(f"{program} is not installed: apt-get install {package}")
-    return entry, load_run_topology(Path(entry.run))
+    return info, load_run_topology(Path(info.run))
 
 
-def environment(entry: control.Standing, topology: Topology) -> dict[str, str]:
-    """What a tool is told of the cluster ``entry``, beside its own environment."""
+def environment(info: control.ClusterInfo, topology: Topology) -> dict[str, str]:
+    """Return the environment variables that describe the cluster to a tool."""
     roles: dict[str, list[str]] = {}
     for node, settings in topology.nodes.items():
         roles.setdefault(settings.role, []).append(node)
     return {
-        "FENCELINE_CLUSTER": entry.name,
-        "FENCELINE_TOPOLOGY": entry.topology,
-        "FENCELINE_RUN": entry.run,
+        "FENCELINE_CLUSTER": info.name,
+        "FENCELINE_TOPOLOGY": info.topology,
+        "FENCELINE_RUN": info.run,
         "FENCELINE_NODES": " ".join(topology.cluster_nodes),
         "FENCELINE_MACHINES": " ".join(topology.nodes),
-        "FENCELINE_SSH_CONFIG": f"{entry.folder}/{SSH_CONFIG}",
-        "FENCELINE_SSH_KEY": f"{entry.folder}/id_ed25519",
+        "FENCELINE_SSH_CONFIG": f"{info.folder}/{SSH_CONFIG}",
+        "FENCELINE_SSH_KEY": f"{info.folder}/id_ed25519",
         **{f"FENCELINE_{role.upper().replace('-', '_')}_NODES": " ".join(nodes) for role, nodes in roles.items()
            if role != "cluster"},
     }
 
 
-def _become(words: list[str], more: dict[str, str] | None = None) -> NoReturn:
+def _exec(command: list[str], variables: dict[str, str] | None = None) -> NoReturn:
     sys.stdout.flush()
-    os.execvpe(words[0], words, os.environ | {"PATH": search_path()} | (more or {}))
+    os.execvpe(command[0], command, os.environ | {"PATH": search_path()} | (variables or {}))
 
 
-def _words(command: list[str]) -> list[str]:
+def _without_separator(command: list[str]) -> list[str]:
     return command[1:] if command[:1] == ["--"] else command
 
 
-def _ask_line(entry: control.Standing, node: str, command: str) -> int:
-    done = control.ask(entry, "run", _COMMAND_WITHIN, node=node, command=command)
-    sys.stdout.write(done["out"])
-    sys.stderr.write(done["err"])
-    return done["status"]
+def _run_on_console(info: control.ClusterInfo, node: str, command: str) -> int:
+    result = control.request(info, "run", _COMMAND_TIMEOUT_S, node=node, command=command)
+    sys.stdout.write(result["out"])
+    sys.stderr.write(result["err"])
+    return result["status"]
 
 
-def _by_line(entry: control.Standing, node: str, command: str) -> int:
-    """What ssh does, over the machine's own command line: no network leads into a world with a time of its own."""
-    control.check_node(entry, control.nodes_of(entry), node)
+def _console_session(info: control.ClusterInfo, node: str, command: str) -> int:
+    """Imitate ssh over the machine's console, because no network leads into a simulation."""
+    control.check_node(info, control.nodes_of(info), node)
     if command:
-        return _ask_line(entry, node, command)
+        return _run_on_console(info, node, command)
     status = 0
     while True:
         try:
@@ -95,62 +95,62 @@ def _by_line(entry: control.Standing, node: str, command: str) -> int:
         if line == "exit":
             return status
         if line:
-            status = _ask_line(entry, node, line)
+            status = _run_on_console(info, node, line)
 
 
 def ssh(args: argparse.Namespace) -> int:
-    """Becomes an SSH client that is connected to a node."""
-    entry = control.find(args.cluster, args.node)
-    if entry.has_own_time:
-        return _by_line(entry, args.node, " ".join(_words(args.command)))
-    entry, topology = standing(args.cluster, args.node)
-    control.check_node(entry, topology.nodes, args.node)
-    # a connection that is kept open would hang for a moment where the node has just died
-    _become(["ssh", "-F", f"{entry.folder}/{SSH_CONFIG}", "-o", "ControlPath=none", args.node, *_words(args.command)])
+    """Replace this process with an SSH client that is connected to a node."""
+    info = control.find(args.cluster, args.node)
+    if info.has_own_time:
+        return _console_session(info, args.node, " ".join(_without_separator(args.command)))
+    info, topology = reachable_cluster(args.cluster, args.node)
+    control.check_node(info, topology.nodes, args.node)
+    # A shared connection would hang for a while if the node has just died.
+    _exec(["ssh", "-F", f"{info.folder}/{SSH_CONFIG}", "-o", "ControlPath=none", args.node, *_without_separator(args.command)])
 
 
 def run_inside(args: argparse.Namespace) -> int:
-    """Becomes a command inside the fabric, to which the machines are known by their names."""
-    entry, topology = standing(args.cluster)
-    words = _words(args.command) or [os.environ.get("SHELL", "/bin/sh")]
-    _become([f"{entry.folder}/{ENTER}", "sh", "-c", _NAMES, entry.folder, *words], environment(entry, topology))
+    """Replace this process with a command inside the cluster's network namespace."""
+    info, topology = reachable_cluster(args.cluster)
+    command = _without_separator(args.command) or [os.environ.get("SHELL", "/bin/sh")]
+    _exec([f"{info.folder}/{ENTER}", "sh", "-c", _RESOLVE_NAMES_SCRIPT, info.folder, *command], environment(info, topology))
 
 
 def cp(args: argparse.Namespace) -> int:
-    """Becomes scp: files to or from machines."""
+    """Replace this process with scp."""
     named = [path.split(":", 1)[0] for path in (*args.source, args.target) if ":" in path.split("/", 1)[0]]
     if not named:
-        raise ClusterError("cp: none of these is on a machine: say NODE:PATH")
-    entry, topology = standing(args.cluster, named[0])
+        raise ClusterError("cp: neither side is on a machine: write NODE:PATH")
+    info, topology = reachable_cluster(args.cluster, named[0])
     for node in named:
-        control.check_node(entry, topology.nodes, node)
-    _become(["scp", "-F", f"{entry.folder}/{SSH_CONFIG}", "-o", "ControlPath=none", "-r", "-q", *args.source,
+        control.check_node(info, topology.nodes, node)
+    _exec(["scp", "-F", f"{info.folder}/{SSH_CONFIG}", "-o", "ControlPath=none", "-r", "-q", *args.source,
              args.target])
 
 
 def ssh_config(args: argparse.Namespace) -> int:
-    """Prints an OpenSSH configuration by which any tool of this host reaches the machines."""
-    entry, _ = standing(args.cluster)
-    print((Path(entry.folder) / SSH_CONFIG).read_text(), end="")
+    """Print an OpenSSH configuration with which host programs reach the machines."""
+    info, _ = reachable_cluster(args.cluster)
+    print((Path(info.folder) / SSH_CONFIG).read_text(), end="")
     return 0
 
 
 def inventory(args: argparse.Namespace) -> int:
-    """Prints an inventory for Ansible, which takes JSON for the YAML that it is."""
-    entry, topology = standing(args.cluster)
+    """Print an Ansible inventory. It is JSON, which Ansible reads as YAML."""
+    info, topology = reachable_cluster(args.cluster)
     roles = sorted({node.role for node in topology.nodes.values()})
-    told = {"all": {
+    groups = {"all": {
         "vars": {"ansible_user": "root", "ansible_python_interpreter": "/usr/bin/python3",
-                 "ansible_ssh_common_args": f"-F {entry.folder}/{SSH_CONFIG}"},
+                 "ansible_ssh_common_args": f"-F {info.folder}/{SSH_CONFIG}"},
         "children": {role.replace("-", "_"): {"hosts": {node: {} for node in topology.nodes_with(role)}}
                      for role in roles}}}
-    print(json.dumps(told, indent=2))
+    print(json.dumps(groups, indent=2))
     return 0
 
 
 def note(args: argparse.Namespace) -> int:
-    """Writes into the log that somebody else begins, or ends, to do something to a cluster."""
-    entry = control.find(args.cluster)
-    control.ask(entry, "note", what=args.what, name=args.name)
-    print(f"{entry.name}: {args.name} {'begins' if args.what == 'begin' else 'has ended'}")
+    """Log the start or the end of a period of manual changes."""
+    info = control.find(args.cluster)
+    control.request(info, "note", what=args.what, name=args.name)
+    print(f"{info.name}: {args.name} {'begins' if args.what == 'begin' else 'has ended'}")
     return 0

@@ -1,7 +1,7 @@
-# What CI plays each night beside the features: faults that nobody wrote down, of a seed that is new each time.
-#   fenceline chaos nightly nightly.yaml      does the same by hand; docs/chaos.md of Fenceline says what else may stand here
+# The chaos campaign that CI runs each night, with a new seed each time. To run it yourself:
+#   fenceline chaos nightly nightly.yaml
 topologies: [my-web]
 profiles: {everything: 1}
-time: 1h          # then no further episode is begun
-length: 60s       # of an episode
-least: 5          # fewer that came to a verdict prove too little
+time: 1h          # no episode starts after this
+length: 60s       # of one episode
+least: 5          # with fewer decided episodes, the campaign is inconclusive

@@ -1,7 +1,7 @@
-Feature: The web site outlives its active node
+Feature: The web site survives the loss of its active node
 
-  # Everything that a scenario may say: docs/scenarios.md of Fenceline. Beside what this one names, every promise is
-  # judged over its whole run: one owner, one writer, nothing taken over from a node that was not fenced, ...
+  # docs/reference/steps.md in Fenceline lists all steps. Every invariant is checked over the whole run,
+  # even those that this scenario does not mention.
 
   @smoke
   Scenario: Heartbeat cut triggers fence then relocate

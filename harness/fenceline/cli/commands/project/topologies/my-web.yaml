@@ -1,13 +1,12 @@
-# A cluster in one file: what stands up, and what it promises. Copy it, give the copy a name, and change what differs.
-#   fenceline topology check my-web     says everything that is wrong with it
-#   fenceline topology schema           is the JSON Schema, for editors
-#   fenceline topology list             shows the shipped ones: DRBD, NFS, GFS2, MariaDB, Heartbeat, keepalived, ...
-#   fenceline import FILE...            makes one of the configuration files that a cluster has
+# This file describes one cluster. To describe another, copy it and change its name.
+#   fenceline topology check my-web     reports all errors
+#   fenceline topology schema           prints the JSON Schema, for editors
+#   fenceline topology list             lists the shipped ones: DRBD, NFS, GFS2, MariaDB, Heartbeat, keepalived, ...
+#   fenceline import FILE...            converts an existing cluster's configuration files
 name: my-web
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fence_ipmilan
 
-# The machines. Each has a kernel of its own and is plugged into every network below; a storage host only where it
-# belongs. memory: 512M if nothing is said.
+# The machines. A cluster node is on every network below. The default memory is 512M.
 nodes:
   rs-01: {}
   rs-02: {}
@@ -30,17 +29,17 @@ storage:
 # The cluster software and its timing.
 stack:
   kind: pacemaker
-  token: 1s                    # corosync gives a silent node up after so long
+  token: 1s                    # Corosync declares a silent node lost after this time
   quorum: {policy: two_node}   # or majority, or qdevice
 
-# Every node has a BMC that answers fence_ipmilan. method: none is a cluster without fencing: see what it is worth.
+# Every node has a virtual BMC for fence_ipmilan. Try `method: none` to see what happens without fencing.
 fencing:
   method: ipmi
   action: reboot
-  # In a split both shoot. The standby has the head start: the node that was cut off with the disk loses.
+  # In a partition each node tries to fence the other. This delay lets the standby win.
   delay: {rs-02: 4s}
 
-# What clients want: an ordered group, where it may run, and for how long it may be away.
+# Each service is an ordered group of resources, with the nodes that it may run on.
 services:
   web:
     group:

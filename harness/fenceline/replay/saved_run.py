@@ -1,4 +1,4 @@
-"""A saved run that is to be played again: what it was played with, and how it is played."""
+"""Loads a saved run, checks that it can be reproduced here, and runs it again."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ from fenceline.scenario.options import FEATURES_INI
 from fenceline.scenario.run import played_with
 
 
-class NotRepeatable(FencelineError):
-    """It can't be had again: the text says why, and what to do."""
+class NotReplayableError(FencelineError):
+    """The run cannot be reproduced. The message says why, and what to do."""
 
     status = 2
 
 
 @dataclass(frozen=True)
-class Saved:
-    """The run in ``folder``; ``facts`` are its run.json, ``lines`` its event log."""
+class SavedRun:
+    """The run in ``folder``. ``facts`` is the content of its run.json, and ``lines`` its event log."""
 
     folder: Path
     facts: dict[str, Any]
@@ -39,35 +39,32 @@ class Saved:
 
     @property
     def driver(self) -> str:
-        """The driver of its machines."""
+        """The name of the driver that it used."""
         return self.facts.get("driver_used", self.facts.get("driver", "?"))
 
 
-def load_saved(folder: Path) -> Saved:
-    """The run in ``folder``.
+def load_saved(folder: Path) -> SavedRun:
+    """Load the run in ``folder``.
 
     Raises:
-        NotRepeatable: it is no saved run in virtual time.
+        NotReplayableError: If it is not a reproducible run in virtual time.
     """
     try:
         facts = read_run_facts(folder)
         lines = tuple(read_run_file(folder, "events.jsonl", MAX_EVENT_LOG_BYTES).decode().splitlines())
     except (OSError, ValueError) as error:
-        raise NotRepeatable(f"{folder}: no saved run: {getattr(error, 'strerror', None) or error}") from error
-    saved = Saved(folder, facts, lines)
+        raise NotReplayableError(f"{folder}: no saved run: {getattr(error, 'strerror', None) or error}") from error
+    saved = SavedRun(folder, facts, lines)
     if saved.driver not in DRIVERS or not is_repeatable(saved.driver):
-        raise NotRepeatable(f"{folder}: its machines were of the driver {saved.driver}: only a run in virtual time "
-                            f"(--driver={repeatable_driver()}) can be had again")
+        raise NotReplayableError(f"{folder}: it used the driver {saved.driver}, but only a run in virtual time (--driver={repeatable_driver()}) can be replayed")
     if facts.get("reused"):
-        raise NotRepeatable(f"{folder}: other scenarios had used its cluster before (--fenceline-reuse): play the "
-                            "scenario again without that option")
+        raise NotReplayableError(f"{folder}: it reused the cluster of other scenarios (--fenceline-reuse): run the scenario again without that option")
     if "code" not in facts:
-        raise NotRepeatable(f"{folder}: it does not say by which code it was played: it is of an older "
-                            "version of Fenceline; play the scenario again")
+        raise NotReplayableError(f"{folder}: it comes from an older version of Fenceline, which did not record its code: run the scenario again")
     return saved
 
 
-def check_trust(saved: Saved, project: Project) -> None:
+def check_trust(saved: SavedRun, project: Project) -> None:
     """Check that the run brings no code and no host files into ``project``. Call it before ``differences``.
 
     Raises:
@@ -81,51 +78,56 @@ def check_trust(saved: Saved, project: Project) -> None:
     check_paths(image_paths(topology), named_folders(saved.folder, project.topologies), str(file))
 
 
-def differences(saved: Saved) -> list[str]:
-    """What this installation has otherwise than the run had, a line each: then its course need not be the same.
+def differences(saved: SavedRun) -> list[str]:
+    """Return a line for each difference between this installation and the one that made the run.
 
     Raises:
-        TopologyError: the run's own can't be read.
+        TopologyError: If the run's topology cannot be read.
     """
-    here, then = map(_that_plays, (
+    current, recorded = map(_versions, (
         played_with(saved.driver, load_run_topology(saved.folder)), saved.facts))
-    out = {"code": "Fenceline's own code: check out the version that played it",
-           "kernel": "the virtual machines' kernel: check out its recipe, then fenceline kernel build",
-           "image": "the guest image: check out its recipe, then fenceline image build; or it was "
-                    "played with packages of yours (--deb)"}
-    return [f"{text} (then {then.get(name)}, here {here[name]})" for name, text in out.items()
-            if then.get(name) != here[name]]
+    remedies = {"code": "Fenceline's own code: check out the version that made the run",
+           "kernel": "the virtual machines' kernel: check out its recipe, then run fenceline kernel build",
+           "image": "the guest image: check out its recipe, then run fenceline image build; or the run used --deb"}
+    return [f"{remedy} (then {recorded.get(name)}, here {current[name]})" for name, remedy in remedies.items()
+            if recorded.get(name) != current[name]]
 
 
-def _that_plays(facts: dict[str, Any]) -> dict[str, str]:
+def _versions(facts: dict[str, Any]) -> dict[str, str]:
     return {"code": facts["code"], **(facts.get("versions") or {})}
 
 
-def play(saved: Saved, project: Project, scratch: Path, watch: Callable[[Any], None],
-         say: Callable[[str], None]) -> None:
-    """Plays it once more, with run folders below ``scratch``; ``watch`` is given the pool before anything happens, and
-    ``say`` takes a line of progress.
+def run_again(saved: SavedRun, project: Project, scratch: Path, watch: Callable[[Any], None],
+         log_progress: Callable[[str], None]) -> None:
+    """Run the saved scenario or schedule again.
+
+    Args:
+        scratch: Where the new run folder goes.
+        watch: Called with the cluster pool before anything starts.
+        log_progress: Receives each line of progress.
 
     Raises:
-        NotRepeatable: its scenario or schedule is not there.
-        KeyboardInterrupt: somebody ended it.
+        NotReplayableError: If its scenario or schedule is missing.
+        KeyboardInterrupt: If the user ended the replay.
     """
     if missing := [key for key in ("origin", "seed") if saved.facts.get(key) is None]:
-        raise NotRepeatable(f"{saved.folder / 'run.json'} has no {missing[0]}: run the scenario again")
+        raise NotReplayableError(f"{saved.folder / 'run.json'} has no {missing[0]}: run the scenario again")
     file = run_file(saved.folder, SCHEDULE)
     if file.is_file():
         schedule = load_schedule(file)
         check_topology_path(schedule, file, project.topologies)
-        with episode_runner(scratch, project, saved.driver, None, None, say) as stage:
-            watch(stage.pool)
-            stage.run(schedule, saved.facts["origin"])
+        with episode_runner(scratch, project, saved.driver, None, None, log_progress) as runner:
+            watch(runner.pool)
+            runner.run(schedule, saved.facts["origin"])
     else:
-        _play_scenario(saved, project, scratch, watch)
+        _run_scenario(saved, project, scratch, watch)
 
 
 def feature_file(file: str, project: Project, folder: Path) -> Path:
-    """The feature ``file`` of the run in ``folder``: in the project; or, if it lay outside, above the run folder, as
-    pytest then took the folder that has both for its root."""
+    """Return the path of the run's feature ``file``.
+
+    It is relative to the project. For a feature outside the project, pytest's root was a parent of the run ``folder``.
+    """
     return next((base / file for base in (project.root, *folder.absolute().parents)
                  if os.path.isfile(base / file)), Path(file))
 
@@ -134,46 +136,46 @@ def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
     """Return the absolute path of the run's feature. pytest executes the conftest.py and pytest.ini on that path."""
     path = feature_file(file, project, folder)
     if path.suffix != ".feature" or not os.path.isfile(path):
-        raise NotRepeatable(f"{folder / 'run.json'}: origin: the feature {file!r} is not there: call this in the "
+        raise NotReplayableError(f"{folder / 'run.json'}: origin: the feature {file!r} is not there: call this in the "
                             "project that it belongs to")
     path = Path(os.path.abspath(path))
-    own = [project.root / name for name in ("features", *ini_paths(project.root, FEATURES_INI))]
-    is_own = any(path.is_relative_to(os.path.abspath(known)) for known in (*own, shipped("features")))
+    feature_folders = [project.root / name for name in ("features", *ini_paths(project.root, FEATURES_INI))]
+    is_own = any(path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features")))
     if (not is_own or is_inside(path.parent, [folder])) and not ALLOW_EXECUTABLE.is_given:
-        raise NotRepeatable(f"{folder / 'run.json'}: origin: {path} is not among your project's features, and pytest "
+        raise NotReplayableError(f"{folder / 'run.json'}: origin: {path} is not among your project's features, and pytest "
                             f"would run the conftest.py files above it: if you trust them, give "
                             f"--{ALLOW_EXECUTABLE.name}")
     return path
 
 
-def _play_scenario(saved: Saved, project: Project, scratch: Path, watch: Callable[[Any], None]) -> None:
+def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Callable[[Any], None]) -> None:
     import pytest
 
     class Watcher:
-        """Hands out the pool as soon as there is one."""
+        """A pytest plugin that passes the cluster pool to ``watch`` as soon as it is created."""
 
         @pytest.hookimpl(wrapper=True)
         def pytest_fixture_setup(self, fixturedef: Any) -> Any:
-            made = yield
+            value = yield
             if fixturedef.argname == "fenceline_pool":
-                watch(made)
-            return made
+                watch(value)
+            return value
 
     release = load_run_topology(saved.folder).guest.release
     origin, repetition = saved.facts["origin"], saved.facts.get("repetition", 1)
-    again = [f"--fenceline-repeat={repetition}"] if re.search(rf"[\[-]{repetition}\]$", origin) else []
+    options = [f"--fenceline-repeat={repetition}"] if re.search(rf"[\[-]{repetition}\]$", origin) else []
     if "point_ns" in saved.facts:
-        again.append(f"--fenceline-point={saved.facts['point_ns']}")
+        options.append(f"--fenceline-point={saved.facts['point_ns']}")
     file, _, test = origin.partition("::")
     feature = _trusted_feature(file, project, saved.folder)
     os.chdir(project.root)
     status = pytest.main([
         f"{feature}::{test}", "-q", "-s", "--no-header", "-p", "no:cacheprovider",
-        f"--fenceline-driver={saved.driver}", *again,
+        f"--fenceline-driver={saved.driver}", *options,
         f"--fenceline-release={release}",
         f"--fenceline-seed={saved.facts['seed'] - repetition + 1}", f"--fenceline-runs-dir={scratch}",
         f"--fenceline-history={scratch}/history.sqlite"], plugins=[Watcher()])
     if status == pytest.ExitCode.INTERRUPTED:
         raise KeyboardInterrupt
     if status in (pytest.ExitCode.USAGE_ERROR, pytest.ExitCode.NO_TESTS_COLLECTED):
-        raise NotRepeatable(f"the scenario {origin} is not there: call this in the project that it belongs to")
+        raise NotReplayableError(f"the scenario {origin} is not there: call this in the project that it belongs to")

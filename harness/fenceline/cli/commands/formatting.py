@@ -1,4 +1,4 @@
-"""How statuses, verdicts and faults look on a terminal. Pure functions from plain data to text."""
+"""Formats statuses, verdicts and faults for the terminal."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
-    """Columns as wide as they need to be; the last one is not padded."""
+    """Return the lines of a table with aligned columns."""
     lines = [list(head), *[list(row) for row in rows]]
     widths = [max(len(line[column]) for line in lines) for column in range(len(head))]
     return [
@@ -17,7 +17,7 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
 
 
 def status_text(status: dict[str, Any]) -> str:
-    """A cluster's status for a person."""
+    """Format the result of ``fenceline.lab.status.cluster_status``."""
     lines = [
         f"{status['name']}: topology {status['topology']} on {status['driver']}, id {status['id']}, "
         f"up since {status['since']}",
@@ -25,7 +25,7 @@ def status_text(status: dict[str, Any]) -> str:
         "",
     ]
     if status["problem"]:
-        lines.append(f"the cluster does not tell its state: {status['problem']}")
+        lines.append(f"the cluster does not report its state: {status['problem']}")
     else:
         lines.append(
             f"quorum: {'yes' if status['quorate'] else 'NO'}; DC: {status['coordinator'] or 'none'} "
@@ -75,7 +75,7 @@ def status_text(status: dict[str, Any]) -> str:
             ),
         ]
     lines += [f"failed action: {failure}" for failure in status["failures"]]
-    lines += ["", "faults in force:" + ("" if status["faults"] else " none")]
+    lines += ["", "active faults:" + ("" if status["faults"] else " none")]
     lines += [f"  {fault_text(fault)}" for fault in status["faults"]]
     if status["last_outage"]:
         lines.append(f"outages: {status['outages']}, the last:")
@@ -90,14 +90,14 @@ def _membership(node: dict[str, Any]) -> str:
         return {"storage": "storage host", "quorum-device": "quorum device"}.get(node["role"], node["role"])
     if node["online"] is None:
         return "unknown"
-    words = ["online" if node["online"] else "OFFLINE"]
-    words += [word for word in ("standby", "pending", "unclean", "maintenance") if node[word]]
-    return ", ".join(words + (["DC"] if node["coordinator"] else []))
+    flags = ["online" if node["online"] else "OFFLINE"]
+    flags += [flag for flag in ("standby", "pending", "unclean", "maintenance") if node[flag]]
+    return ", ".join(flags + (["DC"] if node["coordinator"] else []))
 
 
 def _own_quorum(node: dict[str, Any]) -> str:
-    own = node["own_quorum"]
-    return f"{_yes_no(own['quorate'])}: {', '.join(own['members'])}" if own else "-"
+    quorum = node["own_quorum"]
+    return f"{_yes_no(quorum['quorate'])}: {', '.join(quorum['members'])}" if quorum else "-"
 
 
 def _yes_no(value: bool | None) -> str:
@@ -105,20 +105,20 @@ def _yes_no(value: bool | None) -> str:
 
 
 def fault_text(fault: dict[str, Any]) -> str:
-    """One fault in a line."""
+    """Format one fault of a status as one line."""
     parameters = " ".join(
         f"{key}={','.join(value) if isinstance(value, (list, tuple)) else value}"
         for key, value in fault["parameters"].items()
     )
     if fault["evidence"] is None:
-        how = "NOT confirmed"
+        confirmation = "NOT confirmed"
     else:
-        how = "confirmed: " + ", ".join(f"{key} {value}" for key, value in fault["evidence"].items())
-    return f"{fault['id']}: {fault['fault']} {parameters}  ({how})"
+        confirmation = "confirmed: " + ", ".join(f"{key} {value}" for key, value in fault["evidence"].items())
+    return f"{fault['id']}: {fault['fault']} {parameters}  ({confirmation})"
 
 
 def outage_lines(outage: dict[str, Any], open_end: str = "not over at the end of the log") -> list[str]:
-    """An outage and the phases that it was spent in."""
+    """Format an outage and its phases. ``open_end`` is shown if the outage has not ended."""
     end = f"{outage['owner_before'] or 'nobody'} -> {outage['owner_after'] or 'nobody'}"
     if outage["end_ns"] is None:
         end = open_end
@@ -132,7 +132,7 @@ def _seconds(figure: dict[str, Any]) -> str:
 
 
 def judgement_text(judgement: dict[str, Any]) -> str:
-    """A verdict (as ``judgement_to_json`` writes it), its outages and its findings."""
+    """Format the parsed result of ``judgement_to_json``: the verdict, the outages and the check results."""
     lines = [f"verdict {judgement['verdict']}: {judgement['reason']}"]
     for outage in judgement["outages"]:
         lines += [
@@ -146,10 +146,10 @@ def judgement_text(judgement: dict[str, Any]) -> str:
         lines += [
             "",
             *table(
-                ("FINDING", "VERDICT", "REASON"),
+                ("CHECK", "VERDICT", "REASON"),
                 [
-                    (finding["check"], finding["verdict"], finding["reason"])
-                    for finding in judgement["findings"]
+                    (result["check"], result["verdict"], result["reason"])
+                    for result in judgement["findings"]
                 ],
             ),
         ]

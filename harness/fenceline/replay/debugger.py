@@ -1,0 +1,132 @@
+"""Pauses the simulation at a breakpoint, and resumes it until the next one."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from fenceline.core.errors import FencelineError
+from fenceline.model.event import Event
+from fenceline.model.units import parse_duration
+from fenceline.replay.comparison import TraceComparison
+from fenceline.replay.paused_cluster import PausedCluster
+
+
+class QuitReplay(KeyboardInterrupt):
+    """The user ended the replay. The machines are removed, as after Ctrl-C."""
+
+
+class BreakpointError(FencelineError):
+    """A breakpoint is malformed, or lies in the past."""
+
+    status = 2
+
+
+@dataclass(frozen=True)
+class Breakpoint:
+    """Where to pause: at the virtual time ``t_ns``, or at the event ``number`` (from 1). With neither, never."""
+
+    t_ns: int | None = None
+    number: int | None = None
+
+    def __str__(self) -> str:
+        return f"event {self.number}" if self.t_ns is None else f"{self.t_ns / 1e9:.9f} s"
+
+
+def parse_breakpoint(text: str) -> Breakpoint:
+    """Parse a breakpoint such as ``12.3456s`` or ``event 12``.
+
+    Raises:
+        BreakpointError: If it is neither.
+    """
+    if match := re.fullmatch(r"event ([1-9]\d*)", text.strip()):
+        return Breakpoint(number=int(match[1]))
+    try:
+        return Breakpoint(t_ns=round(parse_duration(text) * 1e9))
+    except ValueError:
+        raise BreakpointError(f"{text!r} is not a moment of a run: use a time such as 12.3456s, or 'event 120'") from None
+
+
+class Debugger:
+    """Pauses a replay at ``moment``.
+
+    Args:
+        saved: The lines of the saved event log.
+        on_pause: Called while the simulation is paused. It sets the next breakpoint with ``until``, or raises
+            ``QuitReplay``.
+    """
+
+    def __init__(self, saved: Sequence[str], moment: Breakpoint, on_pause: Callable[[Debugger], None]) -> None:
+        self.comparison = TraceComparison(saved)
+        self.pause_count = 0  # How often it has paused.
+        self._moment, self._on_pause = moment, on_pause
+        self._pool: Any = None
+        self._is_armed = False
+        self._paused_cluster: PausedCluster | None = None
+
+    def watch(self, pool: Any) -> None:
+        """Attach to the cluster pool that the replay will use."""
+        self._pool = pool
+        pool.log.listeners.append(self._on_event)
+
+    @property
+    def now_ns(self) -> int:
+        """The virtual time."""
+        return self._pool.log.clock.now_ns()
+
+    @property
+    def machines(self) -> PausedCluster:
+        """The paused machines. Running a command in one takes virtual time, so the replay then differs from the saved
+        run.
+        """
+        if self._pool.cluster is None:
+            raise FencelineError("no machine exists yet at this moment")
+        if self._paused_cluster is None or self._paused_cluster.cluster is not self._pool.cluster:
+            self._paused_cluster = PausedCluster(self._pool.cluster)
+        return self._paused_cluster
+
+    def until(self, moment: Breakpoint) -> None:
+        """Set the next breakpoint.
+
+        Raises:
+            BreakpointError: If it lies in the past.
+        """
+        if (moment.t_ns is not None and moment.t_ns < self.now_ns) or (
+                moment.number is not None and moment.number <= self.comparison.count):
+            raise BreakpointError(f"{moment} is past: it is {self.now_ns / 1e9:.9f} s, after event {self.comparison.count}")
+        self._moment = moment
+        self._arm()
+
+    def _arm(self) -> None:
+        moment, calendar = self._moment, self._pool.log.clock.calendar
+        if moment.t_ns is not None:
+            calendar.at(moment.t_ns, lambda: self._pause() if self._moment is moment else None)
+
+    def _on_event(self, event: Event) -> None:
+        before = self.comparison.count
+        self.comparison.add_event(event)
+        if self.comparison.count == before:
+            return
+        if not self._is_armed:
+            self._is_armed = True
+            self._arm()
+        if self._moment.number == self.comparison.count:
+            clock = self._pool.log.clock
+            if clock.calendar.is_between:
+                self._pause()
+            else:
+                clock.calendar.at(clock.calendar.now, self._pause)
+
+    def _pause(self) -> None:
+        self.pause_count += 1
+        self._moment = Breakpoint()
+        self._pool.log.clock.visit(self._while_paused)
+
+    def _while_paused(self) -> None:
+        try:
+            self._on_pause(self)
+        except QuitReplay:
+            self._pool.progress.mute()  # Do not print the verdict of a run that was cut short on purpose.
+            raise
