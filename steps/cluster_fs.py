@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.core.errors import Timeout
-from fenceline.faults.admin import ManualFencing
+from fenceline.faults.commands import ManualFencing
 from fenceline.judge.cluster_fs import STOPPING_NS, cluster_fs_losses
 from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event, good_reply

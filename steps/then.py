@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict
 
 from fenceline.core.errors import ClusterSilent
-from fenceline.faults.software import configurations
+from fenceline.faults.cluster_software import configuration_digests
 from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
@@ -299,7 +299,7 @@ def audited(context: ScenarioContext) -> None:
 @then("all nodes have the same configuration")
 @needs("configuration")
 def same_configuration(context: ScenarioContext) -> None:
-    digests = configurations(context.cluster)
+    digests = configuration_digests(context.cluster)
     assert len(set(digests.values())) == 1, "the nodes' configurations differ: " + ", ".join(
         f"{node} {digest[:12]}" for node, digest in digests.items())
 

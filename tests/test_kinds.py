@@ -185,7 +185,7 @@ STORAGE_ALLOWED = {
     "harness/fenceline/faults/drbd.py": "faults of DRBD",
     "harness/fenceline/faults/nfs.py": "faults of the NFS server",
     "harness/fenceline/faults/reservation.py": "faults of a LUN's reservation",
-    "harness/fenceline/faults/storage.py": "faults of the iSCSI session",
+    "harness/fenceline/faults/iscsi.py": "faults of the iSCSI session",
     "harness/fenceline/judge/oldlogs.py": "what faults cost in logs of before they said it themselves",
     "harness/fenceline/judge/behind.py": "which replica of DRBD is behind",
     "harness/fenceline/judge/replicas.py": "the promises that DRBD makes",

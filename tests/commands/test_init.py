@@ -18,13 +18,13 @@ from fenceline.chaos.plan import load_plan
 from fenceline.chaos.profile import load_profile
 from fenceline.cli import main, make_parser
 from fenceline.cli.commands.init import CI
-from fenceline.machines.doctor.host_info import host_packages
+from fenceline.host.packages import host_packages
 from fenceline.model.load import load_topology
 from tests.scenario.test_plugin import CHECKOUT, CONFTEST
 
 #: A fake cluster has no cable that could be cut: its scenario ends there, and waits for no fencing that can't come.
 NO_CABLES = """
-from fenceline.faults.network import NetworkCut
+from fenceline.faults.cables import NetworkCut
 
 def _no_cable(*_):
     raise FaultError("a fake cluster has no cables")

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import FaultError
-from fenceline.faults import address, make_fault
-from fenceline.faults.address import STRANGER_MAC
+from fenceline.faults import make_fault; from fenceline.faults import vip as address
+from fenceline.faults.vip import FOREIGN_MAC
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.wire import WireObserver
 from tests.clocks import now_ns
@@ -34,7 +34,7 @@ def test_a_stranger_claims_the_vip_until_he_leaves(watched, monkeypatch):
     begun = now_ns()
     fault.inject(watched)
     try:
-        assert fault.confirm(watched, begun)["mac"] == STRANGER_MAC
+        assert fault.confirm(watched, begun)["mac"] == FOREIGN_MAC
         with pytest.raises(FaultError, match="still there"):
             fault.confirm_healed(watched)
     finally:
@@ -67,7 +67,7 @@ def announced(net, monkeypatch):
     network = cluster.topology.networks_with("service")[0]
     monkeypatch.setattr(cluster, "session", lambda node: Announcer(net.guests[owner, network], vip))
     monkeypatch.setattr(cluster, "services", SimpleNamespace(owner=lambda service: owner), raising=False)
-    monkeypatch.setattr(address, "_HEARD_OUT", 0.1)  # here all three come at once
+    monkeypatch.setattr(address, "_GARP_WINDOW_S", 0.1)  # here all three come at once
     return cluster
 
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import FaultError
-from fenceline.faults import fencing, make_fault
+from fenceline.faults import make_fault; from fenceline.faults import bmc
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import ask_bmc
 from fenceline.machines.protocol import Power
@@ -31,9 +31,9 @@ LATE = {"fence-device-slow": {"seconds": 60}, "fence-device-early": {"seconds": 
 
 @pytest.fixture
 def cluster(bench, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(fencing, "_LAMP", 0.3)  # here it lights up before the device has answered
+    monkeypatch.setattr(bmc, "_LAMP_TIMEOUT_S", 0.3)  # here it lights up before the device has answered
     # a busy host has its time
-    monkeypatch.setattr(fencing, "ask_bmc",
+    monkeypatch.setattr(bmc, "ask_bmc",
                         lambda *asked, patience=1.0: ask_bmc(*asked, patience=max(patience, 20.0)))
 
     def power_on(node: str) -> None:
@@ -87,7 +87,7 @@ def silence(shared_bench):  # noqa: F811
 @pytest.mark.parametrize("name", NAMES)
 def test_a_silent_device_is_no_other_fault(cluster, name, silence, monkeypatch):
     assert not silence.ok
-    monkeypatch.setattr(fencing, "ask_bmc", lambda *_, **__: silence)
+    monkeypatch.setattr(bmc, "ask_bmc", lambda *_, **__: silence)
     parameters = next(parameters for known, parameters, _ in FAULTS if known == name)
     with pytest.raises(FaultError, match="not confirmed"):
         make_fault(name, **parameters).confirm(cluster, 0)

@@ -285,8 +285,8 @@ def test_a_connection_that_is_not_there_can_not_be_reset(cluster):
 
 @pytest.mark.parametrize("name", ["_STROBE", "_SHUT_DOWN", "_TIMEOUT", "_SET_TICK"])
 def test_scripts_for_the_guest_are_python(name):
-    from fenceline.faults import clock, storage, watchdog
-    source = next(getattr(module, name) for module in (clock, storage, watchdog) if hasattr(module, name))
+    from fenceline.faults import clock, watchdog; from fenceline.faults import iscsi
+    source = next(getattr(module, name) for module in (clock, iscsi, watchdog) if hasattr(module, name))
     compile(source, name, "exec")
 
 

@@ -32,7 +32,7 @@ def cluster(monkeypatch):
             raise error(f"waited {within:g} s for {what}")
         return 0.0
     guests = {node: Guest(None, node) for node in TOPOLOGY.nodes}
-    monkeypatch.setattr(nfs, "answers", lambda cluster, address: cluster.is_answering)
+    monkeypatch.setattr(nfs, "answers_null_call", lambda cluster, address: cluster.is_answering)
     return SimpleNamespace(
         topology=TOPOLOGY, clock=HostClock(), guests=guests, session=guests.__getitem__, poll=poll,
         is_running=lambda node: True, boot_deadline=1.0,
@@ -144,10 +144,10 @@ def test_an_answer_to_a_null_call(monkeypatch, answer, wanted):
     thread = threading.Thread(target=serve, daemon=True)
     thread.start()
     cluster = SimpleNamespace(clock=HostClock(), fabric=SimpleNamespace(tcp_socket=socket.socket))
-    assert nfs.answers(cluster, "127.0.0.1") is wanted
+    assert nfs.answers_null_call(cluster, "127.0.0.1") is wanted
     thread.join(PATIENCE)
     server.close()
-    assert nfs.answers(cluster, "127.0.0.1") is False
+    assert nfs.answers_null_call(cluster, "127.0.0.1") is False
 
 
 def test_the_port_is_that_of_the_packets_and_of_exports_options():

@@ -174,7 +174,7 @@ def test_flap_keeps_each_of_its_two_times():
     for late in (0.02, 0.02, 0.02, 0.3, 0.02, 0.02):
         is_down = phases.next()
         now += late
-        left = phases.left(now)
+        left = phases.remaining_s(now)
         seen.append((is_down, round(now - 100, 3)))
         now += left
     assert seen == [(True, 0.02), (False, 0.54), (True, 1.24), (False, 2.02), (True, 2.44), (False, 2.94)]

@@ -48,18 +48,18 @@ QUIET = Ping(200, 200, 0, 0, 0.3, 0.1)
 ])
 def test_effect_is_seen_and_its_absence_too(name, parameters, shown):
     fault = make_fault(name, node="rs-01", network="heartbeat", **parameters)
-    assert fault._shows(shown)
-    assert fault._shows(QUIET) is None
+    assert fault._evidence_in(shown)
+    assert fault._evidence_in(QUIET) is None
 
 
 def test_delay_without_its_jitter_is_another_delay():
     fault = make_fault("packet-delay", node="rs-01", network="heartbeat", delay="50ms", jitter="10ms")
-    assert fault._shows(Ping(200, 200, 0, 0, 51.0, 0.4)) is None
+    assert fault._evidence_in(Ping(200, 200, 0, 0, 51.0, 0.4)) is None
 
 
 def test_a_quarter_is_not_a_half():
     fault = make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=50)
-    assert fault._shows(Ping(200, 150, 0, 0, 0.3, 0.1)) is None
+    assert fault._evidence_in(Ping(200, 150, 0, 0, 0.3, 0.1)) is None
 
 
 @pytest.mark.parametrize("ping", [
@@ -67,18 +67,18 @@ def test_a_quarter_is_not_a_half():
     Ping(1000, 950, 0, 0, 0.3, 0.1, gaps=12),  # in a row, but too little
     Ping(1000, 300, 0, 0, 0.3, 0.1, gaps=150)])
 def test_loss_that_is_not_what_was_asked_for(ping):
-    assert make_fault("packet-loss-bursts", node="rs-01", network="heartbeat", percent=20, burst=4)._shows(ping) is None
+    assert make_fault("packet-loss-bursts", node="rs-01", network="heartbeat", percent=20, burst=4)._evidence_in(ping) is None
 
 
 def test_gilberts_chances():
     """Bad for 1/recovers packets, and for a share of fails/(fails + recovers) of the time."""
     fault = make_fault("packet-loss-bursts", node="rs-01", network="heartbeat", percent=20, burst=4)
-    fails, recovers = fault._chances()
+    fails, recovers = fault._transition_probabilities()
     assert recovers == 0.25 and fails / (fails + recovers) == pytest.approx(0.2)
 
 
 def test_a_delay_is_no_hold():
-    assert make_fault("packet-hold", node="rs-01", network="heartbeat", period="400ms")._shows(
+    assert make_fault("packet-hold", node="rs-01", network="heartbeat", period="400ms")._evidence_in(
         Ping(100, 100, 0, 0, 210.0, 3.0)) is None
 
 

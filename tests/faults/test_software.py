@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults import make_fault
-from fenceline.faults.software import wait_joined
+from fenceline.faults.cluster_software import wait_joined
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from tests.fakes import FakeCluster, make_cluster
@@ -215,7 +215,7 @@ def test_near_quorum_sees_a_wrong_quorum(soft, monkeypatch, told, right):
     soft.agents = SimpleNamespace(quorum_of=soft.quorum.get)
     seen = []
     monkeypatch.setattr(soft, "poll", lambda condition, *_: seen.append(condition()))
-    make_fault("near-quorum", seed=1, rounds=1)._settle(soft, (NODE, OTHER))
+    make_fault("near-quorum", seed=1, rounds=1)._wait_for_membership(soft, (NODE, OTHER))
     assert seen == [right]
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.faults import make_fault, upgrade
-from fenceline.faults.upgrade import _IN_PLACE
+from fenceline.faults.upgrade import _REINSTALL_SCRIPT
 from fenceline.machines.protocol import Power
 from tests.faults.test_faults import NODE
 from tests.faults.test_power import booting
@@ -98,7 +98,7 @@ def test_what_is_installed_is_packed_anew_with_its_scripts_and_a_higher_version(
     dpkg = tmp_path / "dpkg"
     dpkg.write_text(f'#!/bin/sh\n[ "$1 $2" = "-i --force-confold" ] && cp "$3" {tmp_path}/new.deb\n')
     dpkg.chmod(0o755)
-    told = subprocess.run(["sh", "-s", "netbase"], input=_IN_PLACE, capture_output=True, text=True,
+    told = subprocess.run(["sh", "-s", "netbase"], input=_REINSTALL_SCRIPT, capture_output=True, text=True,
                           env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "TMPDIR": str(tmp_path)})
     assert told.returncode == 0, told.stderr
 

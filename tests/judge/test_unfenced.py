@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from fenceline.faults.admin import FencingOff
-from fenceline.faults.software import ComponentStop
+from fenceline.faults.commands import FencingOff
+from fenceline.faults.cluster_software import ComponentStop
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settling import open_matters
 from fenceline.judge.unfenced import unfenced

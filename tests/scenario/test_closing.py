@@ -243,7 +243,7 @@ def whole(cluster) -> dict:
 
 @pytest.fixture
 def healthy(cluster, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.closing.configurations", lambda cluster: {A: "a" * 64, B: "a" * 64})
+    monkeypatch.setattr("fenceline.scenario.closing.configuration_digests", lambda cluster: {A: "a" * 64, B: "a" * 64})
     return cluster
 
 
@@ -303,7 +303,7 @@ def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, re
 
 
 def test_configurations_that_differ(healthy, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.closing.configurations", lambda cluster: {A: "a" * 64, B: "b" * 64})
+    monkeypatch.setattr("fenceline.scenario.closing.configuration_digests", lambda cluster: {A: "a" * 64, B: "b" * 64})
     assert whole(healthy)["problems"] == [
         "the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"]
 

@@ -55,7 +55,7 @@ def judge(events, topology):
 fenceline.scenario.pool.Cluster = make
 fenceline.scenario.pool.make_clock = lambda *_: World()
 fenceline.scenario.run.judge = fenceline.scenario.closing.judge = judge
-fenceline.scenario.closing.configurations = lambda cluster: {}
+fenceline.scenario.closing.configuration_digests = lambda cluster: {}
 fenceline.report.timeline._can_write_text = lambda: False  # no PNG, which takes longer than all the rest
 
 @pytest.fixture

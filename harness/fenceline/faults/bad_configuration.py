@@ -14,7 +14,7 @@ from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
 # noqa: F401 - both modules share one section of the fault reference
-from fenceline.faults.software import FAMILY  # noqa: F401
+from fenceline.faults.cluster_software import FAMILY  # noqa: F401
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:

@@ -1,6 +1,6 @@
-"""Faults of DRBD: the replication link cut, a split brain forced, a disk that fails, a replica to be filled anew.
+"""Faults of DRBD: a cut replication link, a forced split brain, a failing disk and a full resync.
 
-What DRBD itself tells (its event stream in the guest) confirms each, not the command that made it.
+Each is confirmed by DRBD's event stream in the guest, not by the command that injected it.
 """
 
 from __future__ import annotations
@@ -30,37 +30,37 @@ if TYPE_CHECKING:
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = (
-    "DRBD", "inside: by DRBD's own commands and its fault injection; the link outside, in the fabric",
-    "the rule is deleted, the disk attached again, a split brain repaired; DRBD then copies what differs")
+    "DRBD", "with DRBD's own commands and fault injection; a link cut in the fabric",
+    "the rule is deleted, the disk is reattached or the split brain is resolved; DRBD then resynchronises")
 
-_NOTICED = 10.0  # s beyond DRBD's own times within which it says what has become of it
-_SYNCED = 120.0  # s, beside what the copying takes
-#: Data and metadata, written and read, and resync: bits of enable_faults, see drbd_int.h.
+_NOTICE_MARGIN_S = 10.0  # added to DRBD's own timeouts when waiting for a state change
+_SYNC_MARGIN_S = 120.0  # added to the time that the resync itself takes
+#: Bits of enable_faults (drbd_int.h): reads and writes of data, metadata and resync.
 _ALL_IO = 0b111111
-_FAULTS = "/sys/module/drbd/parameters"
+_MODULE_PARAMETERS = "/sys/module/drbd/parameters"
 
 
-def settings(cluster: ClusterHandle, resource: str) -> Drbd:
-    """The DRBD resource ``resource``.
+def resource_settings(cluster: ClusterHandle, resource: str) -> Drbd:
+    """Return the settings of a DRBD resource.
 
     Raises:
-        FaultError: there is none.
+        FaultError: If there is no such resource.
     """
-    names = [one.name for one in cluster.topology.storage.drbd]
+    names = [candidate.name for candidate in cluster.topology.storage.drbd]
     if resource not in names:
         raise FaultError(f"no DRBD resource {resource!r} in {cluster.topology.name}; there are "
                          f"{', '.join(names) or 'none'}")
     return drbd.resource(cluster.topology, resource)
 
 
-def holders(cluster: ClusterHandle, resource: str) -> list[str]:
-    """The nodes that run and have the resource configured."""
+def configured_nodes(cluster: ClusterHandle, resource: str) -> list[str]:
+    """Return the running nodes on which a DRBD resource is configured."""
     return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)
             and cluster.agents.drbd_of(node, resource).get("role", "Unconfigured") != "Unconfigured"]
 
 
 def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
-    """Whether both nodes say that they are connected, and both disks the same and up to date."""
+    """Return whether both nodes report that they are connected, up to date and without out-of-sync blocks."""
     states = [cluster.agents.drbd_of(node, resource) for node in cluster.topology.cluster_nodes
               if cluster.is_running(node)]
     return len(states) == 2 and all(
@@ -69,19 +69,19 @@ def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
 
 
 def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:
-    """The procedure of drbd.conf's own documentation, by hand: the victim's changes since the split are thrown away.
+    """Resolve a split brain by discarding the victim's changes (DRBD User's Guide, "Manual split brain recovery").
 
     Raises:
-        FaultError: the victim is primary: what uses its disk must be stopped first.
+        FaultError: If the victim is primary. Whatever uses its disk must be stopped first.
     """
     role = cluster.agents.drbd_of(victim, resource).get("role")
     if role == "Primary":
-        raise FaultError(f"{victim} is primary of {resource}: its changes can't be thrown away under what uses it")
+        raise FaultError(f"{victim} is primary of {resource}: its changes can't be discarded while the disk is in use")
     survivor = next(node for node in cluster.topology.cluster_nodes if node != victim)
     cluster.session(victim).run(
         f"drbdadm disconnect {resource}; drbdadm secondary {resource} && "
         f"drbdadm connect --discard-my-data {resource}", within=30)
-    # one that waits for a connection needs no telling, and says so
+    # A node that is already waiting for a connection would refuse the command.
     cluster.session(survivor).run(
         f"case $(drbdadm cstate {resource}) in StandAlone) drbdadm connect {resource};; esac", within=30)
 
@@ -89,7 +89,7 @@ def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> No
 @fault
 @dataclass(frozen=True)
 class DrbdLinkCut(BridgeRule, OnCluster):
-    """The replication link of a DRBD ``resource`` is cut; all else on that network passes."""
+    """Cuts the replication link of the DRBD ``resource``. Other traffic on that network passes."""
 
     resource: DrbdResource
     name: ClassVar[str] = "drbd-link-cut"
@@ -107,19 +107,19 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         return DrbdKind().replication_lost(topology, self.resource)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)
         topology, fabric = cluster.topology, cluster.fabric
         network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
         cards = [(node, network) for node in topology.cluster_nodes]
         fabric.drop_packets(self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)])
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        one = settings(cluster, self.resource)
-        nodes = holders(cluster, self.resource)
+        config = resource_settings(cluster, self.resource)
+        nodes = configured_nodes(cluster, self.resource)
 
         def is_cut() -> bool:
             return all(cluster.agents.drbd_of(node, self.resource).get("connection") != "Connected" for node in nodes)
-        waited = cluster.poll(is_cut, one.ping_int + one.timeout + _NOTICED,
+        waited = cluster.poll(is_cut, config.ping_int + config.timeout + _NOTICE_MARGIN_S,
                               f"DRBD on {', '.join(nodes)} to miss its peer", FaultError)
         return {"connections": {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes},
                 "waited_s": round(waited, 3)}
@@ -127,18 +127,18 @@ class DrbdLinkCut(BridgeRule, OnCluster):
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):
             raise FaultError(f"the rule that cuts the link of {self.resource} is still there")
-        one = settings(cluster, self.resource)
+        config = resource_settings(cluster, self.resource)
 
         def connections() -> list[str]:
             return [cluster.agents.drbd_of(node, self.resource).get("connection")
-                    for node in holders(cluster, self.resource)]
+                    for node in configured_nodes(cluster, self.resource)]
 
-        def has_met() -> bool:
-            # with histories of their own they meet, and part again for good: the link is not at fault for that
-            now = connections()
-            return len(now) < 2 or "StandAlone" in now or all(one == "Connected" for one in now)
-        waited = cluster.poll(has_met, 2 * one.connect_int + one.timeout + _NOTICED,
-                              f"the replicas of {self.resource} to meet again", FaultError)
+        def have_reconnected() -> bool:
+            # After a split brain the replicas connect and then go StandAlone, although the link works.
+            states = connections()
+            return len(states) < 2 or "StandAlone" in states or all(state == "Connected" for state in states)
+        waited = cluster.poll(have_reconnected, 2 * config.connect_int + config.timeout + _NOTICE_MARGIN_S,
+                              f"the replicas of {self.resource} to reconnect", FaultError)
         return {"connections": connections(), "waited_s": round(waited, 3)}
 
 
@@ -147,21 +147,21 @@ def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
 
 
 @dataclass(frozen=True)
-class _OneReplica(OnNode):
+class _ReplicaFault(OnNode):
     resource: DrbdResource
 
-    def _run(self, cluster: ClusterHandle, line: str) -> None:
-        cluster.session(self.node).run(line, within=30)
+    def _run(self, cluster: ClusterHandle, command: str) -> None:
+        cluster.session(self.node).run(command, within=30)
 
-    def _wait_disk(self, cluster: ClusterHandle, states: tuple[str, ...], since_ns: int) -> float:
+    def _wait_for_disk_state(self, cluster: ClusterHandle, states: tuple[str, ...], since_ns: int) -> float:
         return wait_for_event(cluster, lambda event: (
             event.kind == "drbd.disk" and event.node == self.node and event.data["resource"] == self.resource
             and event.data["disk"] in states), 20, f"{self.node}'s disk of {self.resource} to be "
             f"{' or '.join(states)}", since_ns)
 
     def heals_within(self, cluster: ClusterHandle) -> float:
-        one = settings(cluster, self.resource)
-        return _SYNCED + one.copying_s(one.size)
+        config = resource_settings(cluster, self.resource)
+        return _SYNC_MARGIN_S + config.copying_s(config.size)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), self.heals_within(cluster),
@@ -171,45 +171,45 @@ class _OneReplica(OnNode):
 
 @fault
 @dataclass(frozen=True)
-class DrbdSplitBrain(_OneReplica):
-    """A split brain of a DRBD ``resource`` is forced: ``node``, secondary, is cut off, primary for a moment, and comes
-    back with a history of its own.
+class DrbdSplitBrain(_ReplicaFault):
+    """Forces a split brain of the DRBD ``resource``: the secondary ``node`` is disconnected, briefly promoted, and
+    reconnected with diverged data.
 
-    The other must be primary and be written to meanwhile. Healed by throwing away what ``node`` has.
+    The other node must be primary and receive writes meanwhile. Healing discards the changes of ``node``.
     """
 
     name: ClassVar[str] = "drbd-split-brain"
-    # never drawn: it makes two histories by force, and its healing throws one of them away, acknowledged records too
+    # Excluded from chaos: healing discards one side of the split brain, which may include acknowledged records.
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("a split brain of <resource> is forced on <node>"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # the one that is primary goes on; its peer, which stays alone, has a disk that can be promoted
+        # The primary keeps running, and the disconnected peer still has a disk that can be promoted.
         return Impact()
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the histories of {self.resource}")})
 
     def inject(self, cluster: ClusterHandle) -> None:
-        settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)
         if cluster.agents.drbd_of(self.node, self.resource).get("role") != "Secondary":
             raise FaultError(f"{self.node} is not secondary of {self.resource}")
         other = next(node for node in cluster.topology.cluster_nodes if node != self.node)
         self._run(cluster, f"drbdadm disconnect {self.resource} && drbdadm primary {self.resource}")
         try:
-            # with its next write the other begins a generation of its own
+            # The primary starts a new data generation with its next write.
             cluster.poll(lambda: cluster.agents.drbd_of(other, self.resource).get("kib", 0) > 0, 20,
                          f"{other} to write to {self.resource} without its peer", FaultError)
         finally:
             self._run(cluster, f"drbdadm secondary {self.resource}; drbdadm connect {self.resource}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        one = settings(cluster, self.resource)
+        config = resource_settings(cluster, self.resource)
         waited = wait_for_event(cluster, lambda event: (
             event.kind == "drbd.helper" and event.data["resource"] == self.resource
-            and event.data["helper"] in SPLIT_BRAIN), 2 * one.connect_int + _NOTICED,
-            f"DRBD to tell of a split brain of {self.resource}", since_ns)
+            and event.data["helper"] in SPLIT_BRAIN), 2 * config.connect_int + _NOTICE_MARGIN_S,
+            f"DRBD to report a split brain of {self.resource}", since_ns)
         return {"told": "split brain", "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -219,8 +219,8 @@ class DrbdSplitBrain(_OneReplica):
 
 @fault
 @dataclass(frozen=True)
-class DrbdDiskFailure(_OneReplica):
-    """The disk of ``node`` behind a DRBD ``resource`` fails: every read and write of it is an error."""
+class DrbdDiskFailure(_ReplicaFault):
+    """Makes every read and write fail on the backing disk of the DRBD ``resource`` on ``node``."""
 
     name: ClassVar[str] = "drbd-disk-failure"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
@@ -228,55 +228,57 @@ class DrbdDiskFailure(_OneReplica):
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <resource> on <node> is replaced"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # a primary goes on by its peer's disk: what is lost is the node that could take over
+        # A diskless primary continues with its peer's disk, so only the ability to fail over is lost.
         return _without_replica(topology, self.node, self.resource)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim("the disks of DRBD", self.node)})
 
     def inject(self, cluster: ClusterHandle) -> None:
-        settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)
         minor = drbd.minor(cluster.topology, self.resource)
-        self._run(cluster, f"cd {_FAULTS} && echo 100 > fault_rate && echo {1 << minor} > fault_devs && "
+        self._run(cluster, f"cd {_MODULE_PARAMETERS} && echo 100 > fault_rate && echo {1 << minor} > fault_devs && "
                            f"echo {_ALL_IO} > enable_faults")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        waited = self._wait_disk(cluster, ("Failed", "Diskless"), since_ns)
+        waited = self._wait_for_disk_state(cluster, ("Failed", "Diskless"), since_ns)
         return {"disk": cluster.agents.drbd_of(self.node, self.resource).get("disk"), "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         if is_up_after_boot(cluster, self.node):
-            self._run(cluster, f"echo 0 > {_FAULTS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
+            self._run(cluster, f"echo 0 > {_MODULE_PARAMETERS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
                                f"Diskless/*) drbdadm attach {self.resource};; esac")
-            if self.node not in holders(cluster, self.resource):
-                # it could not be started there, and a cluster does not try that again unless it is told to
+            if self.node not in configured_nodes(cluster, self.resource):
+                # DRBD failed to start there, and the cluster retries only after a cleanup.
                 with contextlib.suppress(FencelineError):
                     cluster.stack.cleanup()
 
 
 @fault
 @dataclass(frozen=True)
-class DrbdResync(OneShot, _OneReplica):
-    """The replica of a DRBD ``resource`` on ``node`` is invalidated: all of it is copied anew, under whatever load."""
+class DrbdResync(OneShot, _ReplicaFault):
+    """Invalidates the replica of the DRBD ``resource`` on ``node``, which forces a full resync while the service keeps
+    running.
+    """
 
     name: ClassVar[str] = "drbd-resync"
     samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("the replica of <resource> on <node> is invalidated"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # that it is half filled the disk says itself, for as long as it is (``fenceline.judge.behind``)
+        # The judge sees from the disk state how long the replica is inconsistent.
         return Impact()
 
     def inject(self, cluster: ClusterHandle) -> None:
-        settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)
         if cluster.agents.drbd_of(self.node, self.resource).get("role") == "Primary":
-            raise FaultError(f"{self.node} is primary of {self.resource}: the other one's replica can be invalidated")
+            raise FaultError(f"{self.node} is primary of {self.resource}: only the secondary's replica can be invalidated")
         self._run(cluster, f"drbdadm invalidate {self.resource}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        waited = self._wait_disk(cluster, ("Inconsistent",), since_ns)
+        waited = self._wait_for_disk_state(cluster, ("Inconsistent",), since_ns)
         return {"disk": "Inconsistent", "kib": cluster.agents.drbd_of(self.node, self.resource).get("kib"),
                 "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        """DRBD heals it."""
+        """Do nothing, because DRBD resynchronises by itself."""

@@ -1,4 +1,4 @@
-"""A node's own firewall, as an administrator or an update closes it: rules of nftables in the guest."""
+"""Firewall rules inside a guest (nftables), as an administrator or an update might add them."""
 
 from __future__ import annotations
 
@@ -23,17 +23,17 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Network, firewalls", "inside: nftables", "the rules are deleted; a reboot does it too")
+FAMILY = ("Network, firewalls", "inside the guest, with nftables", "the rules are deleted; a reboot does the same")
 
 _HOOKS = {"in": "input", "out": "output"}
-_PORT_ASKED = 2.0  # s that the shut port is asked for
+_CONNECT_TIMEOUT_S = 2.0  # timeout of the connection attempt to the blocked port
 
 
 @dataclass(frozen=True)
-class _Rules(GuestFault):
-    """A table of nftables in the guest, each of whose rules counts what it keeps out."""
+class _FirewallFault(GuestFault):
+    """Base class of faults that add an nftables table in the guest. Each rule counts the packets that it blocks."""
 
-    # Debian's UML kernel filters bridges only; it is refused before a scenario begins
+    # Debian's UML kernel can only filter bridges. This requirement refuses it before a scenario starts.
     needs: ClassVar[tuple[str, ...]] = ("guest module nft_reject_ipv4",)
 
     @property
@@ -43,17 +43,17 @@ class _Rules(GuestFault):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim(f"the rules {self._table}", self.node)})
 
-    def _set(self, cluster: ClusterHandle, hook: str, rules: dict[str, str], answer: str) -> None:
-        """Has what meets one of ``rules``, by the names of their counters, dropped or rejected at ``hook``."""
+    def _add_rules(self, cluster: ClusterHandle, hook: str, rules: dict[str, str], verdict: str) -> None:
+        """Add the table. ``rules`` maps counter names to matches, and ``verdict`` is "drop" or "reject"."""
         lines = [f"table ip {self._table} {{", *(f"counter {name} {{ }}" for name in rules),
                  f"chain {hook} {{", f"type filter hook {hook} priority -10;",
-                 # nobody shuts himself out, nor us who have to open it again
+                 # Keep SSH open, because healing needs it.
                  "tcp dport 22 accept", "tcp sport 22 accept",
-                 *(f"{match} counter name {name} {answer}" for name, match in rules.items()), "}", "}", ""]
+                 *(f"{match} counter name {name} {verdict}" for name, match in rules.items()), "}", "}", ""]
         cluster.session(self.node).run(["nft", "-f", "-"], within=20, text="\n".join(lines))
 
-    def _kept_out(self, cluster: ClusterHandle) -> dict[str, int]:
-        """How many packets each rule has kept out."""
+    def _blocked_counts(self, cluster: ClusterHandle) -> dict[str, int]:
+        """Return the number of packets that each rule has blocked."""
         return parse_nft_counters(self._run(cluster, f"nft -j list counters table ip {self._table}"))
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
@@ -67,17 +67,15 @@ class _Rules(GuestFault):
 
 @fault
 @dataclass(frozen=True)
-class Firewall(_Rules):
-    """The firewall of ``node`` keeps out what comes ``way`` "in" from ``peers`` in ``networks``, or what goes "out" to
-    them. The link is up, ARP and SSH pass.
-
-    ``answer`` "reject" tells the sender, "drop" does not.
+class Firewall(_FirewallFault):
+    """Makes the firewall of ``node`` block traffic from or to ``peers`` in ``networks``. The link stays up, and ARP and
+    SSH still pass.
     """
 
-    networks: Annotated[Networks, "that the node is plugged into"]
-    peers: Annotated[Nodes, "(*: whoever it is, clients too)"] = ("*",)
-    way: Annotated[str, Choice(("in", "out"))] = "in"
-    answer: Annotated[str, Choice(("drop", "reject"))] = "drop"
+    networks: Annotated[Networks, "networks of the node"]
+    peers: Annotated[Nodes, "the other machines (* for all, including clients)"] = ("*",)
+    way: Annotated[str, Choice(("in", "out")), "direction of the blocked traffic"] = "in"
+    answer: Annotated[str, Choice(("drop", "reject")), "reject notifies the sender, drop does not"] = "drop"
     name: ClassVar[str] = "firewall"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} networks={heartbeat-nets}",
@@ -87,7 +85,8 @@ class Firewall(_Rules):
         "node={active} networks={storage-net}",
         "node={active} networks={management-net}",
     )
-    # not between clients and the service: the link is up and the service runs, so that most clusters see nothing of it
+    # Chaos does not block clients from the service: the link is up and the service runs, so most clusters cannot detect
+    # it.
     drawn: ClassVar[tuple[str, ...]] = (samples[0], samples[1], samples[4])
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("the firewall of <node> drops what comes from the <networks>"),
@@ -97,62 +96,62 @@ class Firewall(_Rules):
     )
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> is open again"),)
 
-    def _others(self, topology: Topology, network: str) -> list[str]:
+    def _peers_in(self, topology: Topology, network: str) -> list[str]:
         return [node for node in topology.nodes_in(network)
                 if node != self.node and ("*" in self.peers or node in self.peers)]
 
     def costs(self, topology: Topology) -> Impact:
-        plugged = topology.networks_of(self.node) if self.node in topology.nodes else ()
-        networks = [network for network in self.networks if network in plugged]
+        connected = topology.networks_of(self.node) if self.node in topology.nodes else ()
+        networks = [network for network in self.networks if network in connected]
         links = frozenset((network, other, self.node) if self.way == "in" else (network, self.node, other)
-                          for network in networks for other in self._others(topology, network))
-        cost = common_impacts.links_lost(topology, links)
-        return cost | common_impacts.external_access_lost(topology, self.node, networks) if "*" in self.peers and networks else cost
+                          for network in networks for other in self._peers_in(topology, network))
+        impact = common_impacts.links_lost(topology, links)
+        return impact | common_impacts.external_access_lost(topology, self.node, networks) if "*" in self.peers and networks else impact
 
     def inject(self, cluster: ClusterHandle) -> None:
         topology, rules = cluster.topology, {}
         for number, network in enumerate(self.networks):
-            others = self._others(topology, network)
+            others = self._peers_in(topology, network)
             if not others:
-                raise FaultError(f"nobody of {', '.join(self.peers)} is in {network} with {self.node}")
+                raise FaultError(f"none of {', '.join(self.peers)} shares {network} with {self.node}")
             match = f'{"iifname" if self.way == "in" else "oifname"} "{device(topology, self.node, network)}"'
             if "*" not in self.peers:
                 addresses = ", ".join(str(address(topology, other, network)) for other in others)
                 match += f" ip {'saddr' if self.way == 'in' else 'daddr'} {{ {addresses} }}"
             rules[f"shut{number}"] = match
-        self._set(cluster, _HOOKS[self.way], rules, self.answer)
+        self._add_rules(cluster, _HOOKS[self.way], rules, self.answer)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for network in self.networks:
-            asked = next((one for one in self._others(cluster.topology, network) if cluster.is_running(one)), None)
-            if asked is None:
-                raise FaultError(f"not confirmed: nobody runs on {network} whom {self.node} could ask")
-            command = ping_command(str(address(cluster.topology, asked, network)), 3, 0.2)
+            peer = next((other for other in self._peers_in(cluster.topology, network) if cluster.is_running(other)), None)
+            if peer is None:
+                raise FaultError(f"not confirmed: no peer is running on {network} for {self.node} to ping")
+            command = ping_command(str(address(cluster.topology, peer, network)), 3, 0.2)
             try:
-                came = parse_ping(cluster.session(self.node).run(command, within=30, check=False).out).received
+                replies = parse_ping(cluster.session(self.node).run(command, within=30, check=False).out).received
             except ValueError as error:
                 raise FaultError(f"not confirmed: {error}") from error
-            if came:
-                raise FaultError(f"not confirmed: {asked} still answers {self.node} on {network}")
-        # an answer may be missing for other reasons
-        kept_out = self._kept_out(cluster)
-        if len(kept_out) < len(self.networks) or not all(kept_out.values()):
-            raise FaultError(f"not confirmed: the firewall of {self.node} has kept nothing out on one of "
-                             f"{', '.join(self.networks)}")
-        return {"kept_out": sum(kept_out.values()), "pings": "no answer"}
+            if replies:
+                raise FaultError(f"not confirmed: {peer} still answers {self.node} on {network}")
+        # A ping can fail for other reasons, so check the counters too.
+        blocked = self._blocked_counts(cluster)
+        if len(blocked) < len(self.networks) or not all(blocked.values()):
+            raise FaultError(f"not confirmed: the firewall of {self.node} has blocked no packets on at least one of {', '.join(self.networks)}")
+        return {"kept_out": sum(blocked.values()), "pings": "no answer"}
 
 
 @fault
 @dataclass(frozen=True)
-class PortShut(_Rules):
-    """The firewall of ``node`` drops, or rejects, what others send to the port of ``service``. The node itself still
-    reaches it, and so do the cluster's own checks."""
+class PortBlocked(_FirewallFault):
+    """Makes the firewall of ``node`` drop or reject traffic from other machines to the port of ``service``. Local
+    connections, including the cluster's monitor operations, still work.
+    """
 
-    service: Annotated[Service, "whose port it is"]
-    answer: Annotated[str, Choice(("drop", "reject"))] = "drop"
+    service: Annotated[Service, "the service whose port is blocked"]
+    answer: Annotated[str, Choice(("drop", "reject")), "reject notifies the sender, drop does not"] = "drop"
     name: ClassVar[str] = "port-shut"
     samples: ClassVar[tuple[str, ...]] = ("node={active} service={service}", "node={standby} service={service}")
-    # never drawn: a cluster checks its services from inside, and so sees nothing of it
+    # Excluded from chaos: a cluster monitors its services locally, so it cannot detect this fault.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("the firewall of <node> drops what is sent to the port of <service>"),
@@ -168,17 +167,17 @@ class PortShut(_Rules):
 
     def inject(self, cluster: ClusterHandle) -> None:
         match = f'iifname != "lo" meta l4proto {{ tcp, udp }} th dport {self._port(cluster)}'
-        self._set(cluster, "input", {"shut": match}, self.answer)
+        self._add_rules(cluster, "input", {"shut": match}, self.answer)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         topology = cluster.topology
         network = topology.networks_with("service")[0]
-        asks = next((one for one in topology.nodes if one != self.node and network in topology.networks_of(one)
-                     and cluster.is_running(one)), None)
-        if asks is not None:  # clients ask only who serves
-            to = f"/dev/tcp/{address(topology, self.node, network)}/{self._port(cluster)}"
-            cluster.session(asks).run(["timeout", f"{_PORT_ASKED:g}", "bash", "-c", f": <{to}"], within=20, check=False)
-        kept_out = sum(self._kept_out(cluster).values())
-        if not kept_out:
-            raise FaultError(f"not confirmed: nobody has asked the port of {self.service} on {self.node}")
-        return {"kept_out": kept_out}
+        source = next((node for node in topology.nodes if node != self.node and network in topology.networks_of(node)
+                     and cluster.is_running(node)), None)
+        if source is not None:  # clients only connect to the node that serves
+            destination = f"/dev/tcp/{address(topology, self.node, network)}/{self._port(cluster)}"
+            cluster.session(source).run(["timeout", f"{_CONNECT_TIMEOUT_S:g}", "bash", "-c", f": <{destination}"], within=20, check=False)
+        blocked = sum(self._blocked_counts(cluster).values())
+        if not blocked:
+            raise FaultError(f"not confirmed: no packet was sent to the port of {self.service} on {self.node}")
+        return {"kept_out": blocked}

@@ -1,4 +1,4 @@
-"""A cable with a loose contact."""
+"""A flapping link: a cable that is unplugged and plugged back in repeatedly."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from fenceline.core.errors import FaultError, Timeout
 from fenceline.faults.background import start_worker, stop_worker
 from fenceline.faults.base import fault, is_event
 from fenceline.faults.claims import Claim, cable_claim
-from fenceline.faults.network import NetworkCut
+from fenceline.faults.cables import NetworkCut
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.step_text import StepText
 
@@ -19,14 +19,16 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Network, loose contact", "outside: rules on the switch's ports", "it ends, the cables are plugged in")
+FAMILY = ("Network, flapping links", "from outside, with rules on the switch ports", "the flapping stops and the cables are plugged in")
 
-_SWITCHING = 30.0  # s that a busy host may need to switch a cable
+_SWITCH_MARGIN_S = 30.0  # time that a busy host may need to switch a cable
 
 
 class Phases:
-    """A cable that is out for ``down`` s and in for ``up`` s in turn, by a timetable: what one phase began late (a busy
-    host) is not added to those that follow."""
+    """The timetable of a link that is down for ``down`` seconds and up for ``up`` seconds in turn.
+
+    Deadlines are absolute, so a phase that starts late on a busy host does not delay the following ones.
+    """
 
     def __init__(self, down: float, up: float) -> None:
         self._lengths = {True: down, False: up}
@@ -34,12 +36,12 @@ class Phases:
         self._due: float | None = None
 
     def next(self) -> bool:
-        """The next phase begins; returns whether the cable is out in it."""
+        """Start the next phase, and return whether the link is down in it."""
         self._is_down = not self._is_down
         return self._is_down
 
-    def left(self, now: float) -> float:
-        """The time (s) that the present phase has left at ``now``, when its cable has just been switched."""
+    def remaining_s(self, now: float) -> float:
+        """Return the seconds left in the current phase. Call it once per phase, after switching the link."""
         self._due = (now if self._due is None else self._due) + self._lengths[self._is_down]
         return max(0.0, self._due - now)
 
@@ -47,10 +49,10 @@ class Phases:
 @fault
 @dataclass(frozen=True)
 class LinkFlap(NetworkCut):
-    """The cables of ``node`` in ``networks`` are pulled and put back, again and again."""
+    """Repeatedly unplugs the cables of ``node`` from ``networks`` for ``down``, and plugs them back in for ``up``."""
 
-    down: Annotated[float, Seconds(0.1, 60), "without the cable"] = 0.5
-    up: Annotated[float, Seconds(0.1, 60), "with it"] = 0.5
+    down: Annotated[float, Seconds(0.1, 60), "time unplugged"] = 0.5
+    up: Annotated[float, Seconds(0.1, 60), "time plugged in"] = 0.5
     name: ClassVar[str] = "link-flap"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} networks={heartbeat-nets}",
@@ -65,39 +67,39 @@ class LinkFlap(NetworkCut):
         return frozenset(cable_claim(self.node, network, shared=False) for network in self.networks)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        links = [cluster.machine(self.node).link(network) for network in self.known(cluster)]
+        links = [cluster.machine(self.node).link(network) for network in self.checked_networks(cluster)]
         phases = Phases(self.down, self.up)
 
         def turn() -> float:
             is_down = phases.next()
             for link in links:
                 link.down() if is_down else link.up()
-            return phases.left(cluster.clock.now())
+            return phases.remaining_s(cluster.clock.now())
 
         start_worker(cluster, self, turn, 0.0)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        within = 2 * (self.down + self.up) + 2
-        patience = within + _SWITCHING
+        two_cycles_s = 2 * (self.down + self.up) + 2
+        timeout_s = two_cycles_s + _SWITCH_MARGIN_S
         network = self.networks[0]
-        # what the cable was seen to do, three times: once out and once in, from end to end
-        stamps: list[int] = []
+        # Three events span one complete down phase and one complete up phase.
+        times_ns: list[int] = []
         for kind in ("link.down", "link.up", "link.down"):
-            after = stamps[-1] + 1 if stamps else since_ns
+            after = times_ns[-1] + 1 if times_ns else since_ns
             try:
-                event, _ = cluster.log.wait_for(is_event(kind, self.node, network=network), patience,
+                event, _ = cluster.log.wait_for(is_event(kind, self.node, network=network), timeout_s,
                                                 f"a {kind} of {self.node}", after)
             except Timeout as error:
                 raise FaultError(f"not confirmed: {error.message}") from error
-            stamps.append(event.t_ns)
-        out, back = ((after - before) / 1e9 for before, after in itertools.pairwise(stamps))
-        # by what the other side of the cable notices: no answer, and then one again
+            times_ns.append(event.t_ns)
+        down_s, up_s = ((after - before) / 1e9 for before, after in itertools.pairwise(times_ns))
+        # Confirm it from the other end of the cable: ARP must go unanswered, and then be answered again.
         silent = any(not cluster.fabric.answers_arp(self.node, network, 0.05)
-                     for _ in range(max(4, round(within / 0.05))))
-        if not silent or not cluster.fabric.answers_arp(self.node, network, patience):
+                     for _ in range(max(4, round(two_cycles_s / 0.05))))
+        if not silent or not cluster.fabric.answers_arp(self.node, network, timeout_s):
             raise FaultError(f"not confirmed: {self.node} {'never answers' if silent else 'always answers'} ARP on "
                              f"{network}")
-        return {"arp": "comes and goes", "down_s": round(out, 3), "up_s": round(back, 3)}
+        return {"arp": "comes and goes", "down_s": round(down_s, 3), "up_s": round(up_s, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         try:

@@ -1,4 +1,4 @@
-"""A network interface that is taken down in the guest: by a mistake, by a script, by an update. The cable stays in."""
+"""A network interface that is taken down inside the guest, as by a script or an update. The cable stays plugged in."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.network import NetworkCut
+from fenceline.faults.cables import NetworkCut
 from fenceline.faults.node import prepare_for_heal
 from fenceline.faults.parameters import Choice
 from fenceline.faults.step_text import StepText
@@ -20,17 +20,18 @@ if TYPE_CHECKING:
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = (
-    "Network, interfaces", "inside: by the node's own command",
-    "the interface is up again with its address; one that was fenced for it boots so")
+    "Network, interfaces", "inside the guest, with ip link",
+    "the interface is brought up with its address; a fenced node boots with it up")
 
 
 @fault
 @dataclass(frozen=True)
 class InterfaceDown(NetworkCut):
-    """The interfaces of ``node`` in ``networks`` are taken down in the guest; as ``ifdown`` does it, ``addresses``
-    "gone", those go with it."""
+    """Takes down the interfaces of ``node`` in ``networks`` inside the guest. With ``addresses=gone``, their addresses
+    are removed too, as ``ifdown`` does.
+    """
 
-    addresses: Annotated[str, Choice(("kept", "gone"))] = "kept"
+    addresses: Annotated[str, Choice(("kept", "gone")), "what happens to the addresses"] = "kept"
     name: ClassVar[str] = "interface-down"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} networks={heartbeat-nets}",
@@ -46,29 +47,29 @@ class InterfaceDown(NetworkCut):
         return frozenset(guest_claim(f"the interface in {network}", self.node) for network in self.networks)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        networks = self.known(cluster)
-        barred = [one for one in networks if cluster.topology.networks[one].role == "management"]
-        if barred:
-            raise FaultError(f"without its interface in {', '.join(barred)} {self.node} could not be told to heal")
+        networks = self.checked_networks(cluster)
+        management = [network for network in networks if cluster.topology.networks[network].role == "management"]
+        if management:
+            raise FaultError(f"the interface of {self.node} in {', '.join(management)} can't be taken down: the command that heals it needs the management network")
         for network in networks:
-            card = device(cluster.topology, self.node, network)
-            flush = f"; ip addr flush dev {card}" if self.addresses == "gone" else ""
-            cluster.session(self.node).run(f"ip link set dev {card} down{flush}", within=20)
+            interface = device(cluster.topology, self.node, network)
+            flush = f"; ip addr flush dev {interface}" if self.addresses == "gone" else ""
+            cluster.session(self.node).run(f"ip link set dev {interface} down{flush}", within=20)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        out = [network for network in self.networks if not cluster.machine(self.node).link(network).is_up()]
-        if out:
-            raise FaultError(f"not confirmed: it is the cable of {self.node} in {', '.join(out)} that is out")
+        unplugged = [network for network in self.networks if not cluster.machine(self.node).link(network).is_up()]
+        if unplugged:
+            raise FaultError(f"not confirmed: the cable of {self.node} in {', '.join(unplugged)} is unplugged")
         return {"cable": "in", **super().confirm(cluster, since_ns)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         if self.node not in cluster.topology.nodes or not prepare_for_heal(cluster, self.node):
-            return  # one that was fenced for it boots with its interfaces up
-        plugged = cluster.topology.networks_of(self.node)
+            return  # a fenced node boots with its interfaces up
+        connected = cluster.topology.networks_of(self.node)
         for network in self.networks:
-            if network in plugged:
-                card = device(cluster.topology, self.node, network)
-                own = f"{address(cluster.topology, self.node, network)}/" \
+            if network in connected:
+                interface = device(cluster.topology, self.node, network)
+                cidr = f"{address(cluster.topology, self.node, network)}/" \
                       f"{cluster.topology.networks[network].subnet.prefixlen}"
-                cluster.session(self.node).run(f"ip link set dev {card} up; ip addr replace {own} dev {card}",
+                cluster.session(self.node).run(f"ip link set dev {interface} up; ip addr replace {cidr} dev {interface}",
                                                within=cluster.boot_deadline)

@@ -1,7 +1,7 @@
-"""Faults of packets by netem: delayed, duplicated, reordered, corrupted, lost in bursts, held back.
+"""Packet faults through netem: delay, duplication, reordering, corruption, burst loss and batching.
 
-netem works in the fabric where the host's kernel has it (a virtual world's switch does the same), on what a node
-receives; else in the guest's own kernel, on what it sends. Which, is in the evidence.
+If the host kernel has netem, it runs in the fabric and affects what a node receives; the simulated switch does the
+same. Otherwise it runs in the guest kernel and affects what the node sends. The evidence records which was used.
 """
 
 from __future__ import annotations
@@ -28,35 +28,35 @@ if TYPE_CHECKING:
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = (
-    "Network, packets, by netem", "outside: in the fabric; inside, where the host has no netem",
+    "Network, packets through netem", "in the fabric, or inside the guest if the host has no netem",
     "the queueing discipline is deleted")
 
-_PINGS, _MOST_PINGS, _INTERVAL = 200, 2000, 0.005  # s
-_OVERTAKEN = 0.02  # s by which those that are overtaken are late
+_PINGS, _MAX_PINGS, _PING_INTERVAL_S = 200, 2000, 0.005
+_REORDER_DELAY_S = 0.02  # delay of the packets that are overtaken
 
 
 @dataclass(frozen=True)
 class _Netem(NodeTraffic):
-    """netem on the node's card, or on the switch's port."""
+    """Base class of faults that put netem on a node's interface or on its switch port."""
 
     needs: ClassVar[tuple[str, ...]] = ("program tc", "netem")
     _discipline: ClassVar[str] = "netem"
 
     def _shaping(self) -> Shaping:
-        """What netem is to do."""
+        """Return the netem settings."""
         raise NotImplementedError
 
     @property
-    def _pings(self) -> tuple[int, float]:
-        """How many pings tell, and how many seconds lie between two."""
-        return _PINGS, _INTERVAL
+    def _ping_settings(self) -> tuple[int, float]:
+        """The number of pings that confirm the fault, and the seconds between them."""
+        return _PINGS, _PING_INTERVAL_S
 
-    def _shows(self, ping: Ping) -> dict[str, Any] | None:
-        """What of ``ping`` proves the effect; None: it does not."""
+    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
+        """Return the evidence of the fault in a ping result, or None if it shows no effect."""
         raise NotImplementedError
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._check_plugged(cluster)
+        self._check_connected(cluster)
         try:
             cluster.fabric.shape(self.node, self.network, self._shaping())
             return
@@ -64,10 +64,9 @@ class _Netem(NodeTraffic):
             if "unknown" not in error.message.lower():
                 raise
         if cluster.topology.networks[self.network].role == "management":
-            raise FaultError(f"this host has no netem, and in {self.node} it would be in the way of its own heal: "
-                             f"{self.network}")
-        card = device(cluster.topology, self.node, self.network)
-        cluster.session(self.node).run(f"modprobe sch_netem && tc qdisc add dev {card} root "
+            raise FaultError(f"this host has no netem, and netem inside {self.node} would block the command that heals it: {self.network} is the management network")
+        interface = device(cluster.topology, self.node, self.network)
+        cluster.session(self.node).run(f"modprobe sch_netem && tc qdisc add dev {interface} root "
                                        f"{' '.join(self._shaping().tc)}", within=20)
 
     def _peer(self, cluster: ClusterHandle) -> str:
@@ -75,52 +74,53 @@ class _Netem(NodeTraffic):
         for name in topology.nodes:
             if name != self.node and self.network in topology.networks_of(name) and cluster.is_running(name):
                 return name
-        raise FaultError(f"not confirmed: nobody else runs on {self.network} that could be asked")
+        raise FaultError(f"not confirmed: no other machine is running on {self.network} to ping")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        asks, asked, at_port = self.node, self._peer(cluster), self._is_shaped(cluster)
-        if at_port:  # what the node receives: its kernel drops a damaged question, where ping believes a damaged answer
-            asks, asked = asked, asks
-        count, interval = self._pings
-        command = ping_command(str(address(cluster.topology, asked, self.network)), count, interval)
+        source, destination, is_on_switch = self.node, self._peer(cluster), self._is_shaped(cluster)
+        # Ping towards the node: its kernel drops a corrupted request, whereas ping accepts a corrupted reply.
+        if is_on_switch:
+            source, destination = destination, source
+        count, interval = self._ping_settings
+        command = ping_command(str(address(cluster.topology, destination, self.network)), count, interval)
         try:
             within = 30 + 2 * count * interval
-            ping = parse_ping(cluster.session(asks).run(command, within=within, check=False).out)
+            ping = parse_ping(cluster.session(source).run(command, within=within, check=False).out)
         except ValueError as error:
             raise FaultError(f"not confirmed: {error}") from error
-        shown = self._shows(ping)
-        if shown is None:
-            raise FaultError(f"not confirmed: {asks} pinged {asked}: {ping}")
-        whose = "host" if cluster.fabric.is_on_host else "switch"
-        return {**shown, "pings": ping.sent, "netem": f"of the {whose}, on what the node receives" if at_port
+        evidence = self._evidence_in(ping)
+        if evidence is None:
+            raise FaultError(f"not confirmed: {source} pinged {destination}: {ping}")
+        owner = "host" if cluster.fabric.is_on_host else "switch"
+        return {**evidence, "pings": ping.sent, "netem": f"of the {owner}, on what the node receives" if is_on_switch
                 else "of the guest, on what it sends"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.fabric.unshape(self.node, self.network, self._discipline)
-        # a machine that is off, hangs or was rebooted has lost it, or is switched on without it
+        # A machine that is off, hung or rebooted loses its netem settings anyway.
         if is_up_after_boot(cluster, self.node):
-            card = device(cluster.topology, self.node, self.network)
-            cluster.session(self.node).run(f"tc qdisc show dev {card} root | grep -qw netem || exit 0; "
-                                           f"tc qdisc del dev {card} root", within=20)
+            interface = device(cluster.topology, self.node, self.network)
+            cluster.session(self.node).run(f"tc qdisc show dev {interface} root | grep -qw netem || exit 0; "
+                                           f"tc qdisc del dev {interface} root", within=20)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._is_shaped(cluster):
             raise FaultError(f"netem is still on the port of {self.node} in {self.network}")
         if not is_up_after_boot(cluster, self.node):
             return {"netem": "gone with the machine"}
-        card = device(cluster.topology, self.node, self.network)
-        if "netem" in cluster.session(self.node).run(["tc", "qdisc", "show", "dev", card], within=20).out:
-            raise FaultError(f"netem is still on {card} of {self.node}")
+        interface = device(cluster.topology, self.node, self.network)
+        if "netem" in cluster.session(self.node).run(["tc", "qdisc", "show", "dev", interface], within=20).out:
+            raise FaultError(f"netem is still on {interface} of {self.node}")
         return {"netem": "gone"}
 
 
 @fault
 @dataclass(frozen=True)
 class PacketDelay(_Netem):
-    """Packets of ``node`` in ``network`` are ``delay`` late, give or take ``jitter``."""
+    """Delays the packets of ``node`` in ``network`` by ``delay``, plus or minus ``jitter``."""
 
     delay: Annotated[float, Seconds(0.001, 10)] = 0.1
-    jitter: Annotated[float, Seconds(0, 10), "more or less, at most the delay"] = 0.0
+    jitter: Annotated[float, Seconds(0, 10), "variation of the delay, at most the delay itself"] = 0.0
     name: ClassVar[str] = "packet-delay"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} network={heartbeat-net} delay=50ms",
@@ -146,7 +146,7 @@ class PacketDelay(_Netem):
     def _shaping(self) -> Shaping:
         return Shaping(delay=self.delay, jitter=self.jitter)
 
-    def _shows(self, ping: Ping) -> dict[str, Any] | None:
+    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
         if ping.mean_ms is None or ping.mean_ms < 700 * self.delay:
             return None
         if self.jitter and ping.deviation_ms < 300 * self.jitter:
@@ -155,22 +155,24 @@ class PacketDelay(_Netem):
 
 
 @dataclass(frozen=True)
-class _NetemShare(_Netem):
-    percent: Annotated[float, Percent(), "of the packets"] = 10.0
+class _NetemPercent(_Netem):
+    """Base class of netem faults that affect a percentage of the packets."""
+
+    percent: Annotated[float, Percent(), "share of the packets"] = 10.0
 
     @property
-    def _pings(self) -> tuple[int, float]:
-        return min(_MOST_PINGS, max(_PINGS, enough(self.percent))), _INTERVAL
+    def _ping_settings(self) -> tuple[int, float]:
+        return min(_MAX_PINGS, max(_PINGS, enough(self.percent))), _PING_INTERVAL_S
 
-    def _is_share(self, seen: int, of: int) -> bool:
-        """Whether ``seen`` of ``of`` packets may well be ``percent``."""
-        return seen > 0 and abs(100 * seen / of - self.percent) <= by_chance(self.percent, of) + 100 / of
+    def _matches_percent(self, affected: int, total: int) -> bool:
+        """Return whether ``affected`` out of ``total`` packets is ``percent``, within the sampling error."""
+        return affected > 0 and abs(100 * affected / total - self.percent) <= by_chance(self.percent, total) + 100 / total
 
 
 @fault
 @dataclass(frozen=True)
-class PacketDuplicate(_NetemShare):
-    """``percent`` of the packets of ``node`` in ``network`` come twice."""
+class PacketDuplicate(_NetemPercent):
+    """Duplicates ``percent`` of the packets of ``node`` in ``network``."""
 
     name: ClassVar[str] = "packet-duplicate"
     says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are duplicated"),)
@@ -181,33 +183,35 @@ class PacketDuplicate(_NetemShare):
     def _shaping(self) -> Shaping:
         return Shaping(duplicated=self.percent)
 
-    def _shows(self, ping: Ping) -> dict[str, Any] | None:
-        return {"duplicates": ping.duplicates} if self._is_share(ping.duplicates, ping.sent) else None
+    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
+        return {"duplicates": ping.duplicates} if self._matches_percent(ping.duplicates, ping.sent) else None
 
 
 @fault
 @dataclass(frozen=True)
-class PacketReorder(_NetemShare):
-    """``percent`` of the packets of ``node`` in ``network`` overtake the others, which are 20 ms late."""
+class PacketReorder(_NetemPercent):
+    """Reorders the packets of ``node`` in ``network``: ``percent`` of them overtake the rest, which are delayed by 20
+    ms.
+    """
 
-    percent: Annotated[float, Percent(high=99), "of the packets"] = 10.0
+    percent: Annotated[float, Percent(high=99), "share of the packets"] = 10.0
     name: ClassVar[str] = "packet-reorder"
     says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are reordered"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return packet_impacts.packets_delayed(topology, self.network, self.node, _OVERTAKEN)
+        return packet_impacts.packets_delayed(topology, self.network, self.node, _REORDER_DELAY_S)
 
     def _shaping(self) -> Shaping:
-        return Shaping(delay=_OVERTAKEN, reordered=self.percent)
+        return Shaping(delay=_REORDER_DELAY_S, reordered=self.percent)
 
-    def _shows(self, ping: Ping) -> dict[str, Any] | None:
+    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
         return {"reordered": ping.reordered} if ping.reordered else None
 
 
 @fault
 @dataclass(frozen=True)
-class PacketCorrupt(_NetemShare):
-    """``percent`` of the packets of ``node`` in ``network`` have a bit flipped."""
+class PacketCorrupt(_NetemPercent):
+    """Flips one bit in ``percent`` of the packets of ``node`` in ``network``."""
 
     name: ClassVar[str] = "packet-corrupt"
     samples: ClassVar[tuple[str, ...]] = (
@@ -217,26 +221,27 @@ class PacketCorrupt(_NetemShare):
     says: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are corrupted"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # what is corrupt is dropped by whoever checks it
+        # The receiver drops packets with a bad checksum.
         return packet_impacts.packets_lost(topology, self.network, self.percent, self.node)
 
     def _shaping(self) -> Shaping:
         return Shaping(corrupted=self.percent)
 
-    def _shows(self, ping: Ping) -> dict[str, Any] | None:
-        # what is corrupt is dropped by whoever checks it
+    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
+        # Corrupted packets are dropped, so they show up as loss.
         lost = ping.sent - ping.received
-        return {"lost_percent": round(ping.lost_percent, 2)} if self._is_share(lost, ping.sent) else None
+        return {"lost_percent": round(ping.lost_percent, 2)} if self._matches_percent(lost, ping.sent) else None
 
 
 @fault
 @dataclass(frozen=True)
-class PacketLossBursts(_NetemShare):
-    """``percent`` of the packets of ``node`` in ``network`` are lost, ``burst`` in a row on average: a bad line loses
-    much at once, and then nothing."""
+class PacketLossBursts(_NetemPercent):
+    """Drops ``percent`` of the packets of ``node`` in ``network`` in bursts of ``burst`` packets on average, like a bad
+    line.
+    """
 
-    percent: Annotated[float, Percent(high=80), "of the packets"] = 10.0
-    burst: Annotated[float, Number(1, 20, "packets"), "lost in a row, on average"] = 5.0
+    percent: Annotated[float, Percent(high=80), "share of the packets"] = 10.0
+    burst: Annotated[float, Number(1, 20, "packets"), "average length of a burst"] = 5.0
     name: ClassVar[str] = "packet-loss-bursts"
     samples: ClassVar[tuple[str, ...]] = ("node={active} network={heartbeat-net} percent=2 burst=5",)
     says: ClassVar[tuple[StepText, ...]] = (
@@ -246,40 +251,40 @@ class PacketLossBursts(_NetemShare):
     def costs(self, topology: Topology) -> Impact:
         return packet_impacts.packets_lost(topology, self.network, self.percent, self.node, self.burst)
 
-    def _chances(self) -> tuple[float, float]:
-        """Gilbert's model: the chance that a good line goes bad, and that a bad one becomes good, per packet."""
+    def _transition_probabilities(self) -> tuple[float, float]:
+        """Return the per-packet probabilities of the Gilbert model: good to bad, and bad to good."""
         recovers = 1 / self.burst
         return recovers * self.percent / (100 - self.percent), recovers
 
     def _shaping(self) -> Shaping:
-        fails, recovers = self._chances()
+        fails, recovers = self._transition_probabilities()
         return Shaping(bursts=(100 * min(fails, 1), 100 * recovers))
 
     @property
-    def _pings(self) -> tuple[int, float]:
-        return 1000, _INTERVAL
+    def _ping_settings(self) -> tuple[int, float]:
+        return 1000, _PING_INTERVAL_S
 
-    def _shows(self, ping: Ping) -> dict[str, Any] | None:
+    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
         lost = ping.sent - ping.received
         if not ping.gaps:
             return None
-        fails, recovers = self._chances()
+        fails, recovers = self._transition_probabilities()
         share = self.percent / 100
-        # neighbours are alike: n of them tell less than n that know nothing of each other
-        alike = 1 - fails - recovers
-        sigma = (ping.sent * share * (1 - share) * (1 + alike) / (1 - alike)) ** 0.5
-        row, row_sigma = lost / ping.gaps, self.burst * (max(0.1, 1 - recovers) / ping.gaps) ** 0.5
-        if abs(lost - ping.sent * share) > SIGMAS * sigma + 1 or abs(row - self.burst) > SIGMAS * row_sigma + 0.2:
+        # Consecutive packets are correlated, which increases the variance.
+        correlation = 1 - fails - recovers
+        sigma = (ping.sent * share * (1 - share) * (1 + correlation) / (1 - correlation)) ** 0.5
+        mean_burst, burst_sigma = lost / ping.gaps, self.burst * (max(0.1, 1 - recovers) / ping.gaps) ** 0.5
+        if abs(lost - ping.sent * share) > SIGMAS * sigma + 1 or abs(mean_burst - self.burst) > SIGMAS * burst_sigma + 0.2:
             return None
-        return {"lost_percent": round(ping.lost_percent, 2), "lost_in_a_row": round(row, 2)}
+        return {"lost_percent": round(ping.lost_percent, 2), "lost_in_a_row": round(mean_burst, 2)}
 
 
 @fault
 @dataclass(frozen=True)
 class PacketHold(_Netem):
-    """The packets of ``node`` in ``network`` are queued, and all delivered together every ``period``."""
+    """Queues the packets of ``node`` in ``network``, and delivers them in one batch every ``period``."""
 
-    period: Annotated[float, Seconds(0.05, 5), "from one delivery to the next"] = 0.5
+    period: Annotated[float, Seconds(0.05, 5), "time between two batches"] = 0.5
     name: ClassVar[str] = "packet-hold"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} network={heartbeat-net} period=50ms",
@@ -296,11 +301,11 @@ class PacketHold(_Netem):
         return Shaping(period=self.period)
 
     @property
-    def _pings(self) -> tuple[int, float]:
+    def _ping_settings(self) -> tuple[int, float]:
         return 100, max(0.005, self.period / 25)  # four deliveries
 
-    def _shows(self, ping: Ping) -> dict[str, Any] | None:
-        # who comes just too late waits for a whole period, who comes just in time not at all
+    def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
+        # A packet waits for anything between zero and a whole period.
         if ping.mean_ms is None or ping.mean_ms < 300 * self.period or ping.deviation_ms < 150 * self.period:
             return None
         return {"round_trip_ms": ping.mean_ms, "deviation_ms": ping.deviation_ms}

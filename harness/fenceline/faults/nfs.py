@@ -1,4 +1,4 @@
-"""Faults of an NFS server: restarted, hanging, its exports exchanged under the clients' file handles."""
+"""Faults of an NFS server: a restart, a hang, and stale file handles."""
 
 from __future__ import annotations
 
@@ -26,31 +26,31 @@ if TYPE_CHECKING:
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
 FAMILY = (
-    "Storage, NFS", "on the NFS server; its hang outside: rules on the switch",
-    "the server is started, the rules are deleted, the exports put back")
+    "Storage, NFS", "on the NFS server; a hang with rules on the switch",
+    "the server is started, the rules are deleted, or the exports are restored")
 
-#: RFC 5531: a NULL call of version 4 of NFS, as one fragment; and how an answer to it begins.
-_NULL = struct.pack("!IIIIIIIIIII", 0x80000000 | 40, 0xFE9CE, 0, 2, 100003, 4, 0, 0, 0, 0, 0)
-_ANSWER = struct.pack("!II", 0xFE9CE, 1)
-_PATIENCE = 1.0  # s that an answer to a NULL call may take
-_STALE_FSID = 1000  # added to an export's number: no handle that was given out begins like that
-_NOTICED = 20.0  # s within which a client notices
-_BACK = 60.0  # s within which all is as before
+#: A NULL call of NFS version 4 in one fragment, and the start of its reply (RFC 5531).
+_NULL_CALL = struct.pack("!IIIIIIIIIII", 0x80000000 | 40, 0xFE9CE, 0, 2, 100003, 4, 0, 0, 0, 0, 0)
+_REPLY_PREFIX = struct.pack("!II", 0xFE9CE, 1)
+_CALL_TIMEOUT_S = 1.0
+_FSID_OFFSET = 1000  # added to each export's fsid, so that no existing file handle matches
+_NOTICE_TIMEOUT_S = 20.0
+_RECOVERY_TIMEOUT_S = 60.0
 
 
-def answers(cluster: ClusterHandle, address: str) -> bool:
-    """Whether an NFS server answers a NULL call at ``address``, asked by the harness itself."""
+def answers_null_call(cluster: ClusterHandle, address: str) -> bool:
+    """Send a NULL call from the harness, and return whether an NFS server at ``address`` answers it."""
     with cluster.fabric.tcp_socket() as sock:
-        sock.settimeout(_PATIENCE)
+        sock.settimeout(_CALL_TIMEOUT_S)
         try:
             sock.connect((address, nfs.PORT))
-            sock.sendall(_NULL)
-            return sock.recv(64)[4:12] == _ANSWER
+            sock.sendall(_NULL_CALL)
+            return sock.recv(64)[4:12] == _REPLY_PREFIX
         except OSError:
             return False
 
 
-def _all_out(topology: Topology) -> Impact:
+def _server_lost(topology: Topology) -> Impact:
     server = topology.storage.nfs.server if topology.storage.nfs else ""
     return common_impacts.storage_lost(topology, common_impacts.services_of(topology, server))
 
@@ -65,11 +65,11 @@ class _ServerFault(OnCluster):
         return cluster.topology.storage.nfs.server
 
     def _address(self, cluster: ClusterHandle) -> str:
-        # the harness has no address in the storage network; the server answers in every network
+        # The harness has no address in the storage network, but the server listens on all networks.
         return str(management_address(cluster.topology, self._server(cluster)))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        waited = cluster.poll(lambda: answers(cluster, self._address(cluster)), _BACK,
+        waited = cluster.poll(lambda: answers_null_call(cluster, self._address(cluster)), _RECOVERY_TIMEOUT_S,
                               f"{self._server(cluster)} to answer as an NFS server", FaultError)
         return {"null_call": "answered", "waited_s": round(waited, 3)}
 
@@ -77,9 +77,11 @@ class _ServerFault(OnCluster):
 @fault
 @dataclass(frozen=True)
 class NfsRestart(TimeLimited, _ServerFault):
-    """The NFS server is restarted: it forgets what its clients have open, and lets only former ones in for a while."""
+    """Restarts the NFS server, which is down for ``seconds``. It loses its clients' open files and locks, and serves
+    only previous clients during its grace period.
+    """
 
-    seconds: Annotated[float, Seconds(0, 300), "that it is away"] = 0.0
+    seconds: Annotated[float, Seconds(0, 300), "downtime of the server"] = 0.0
     name: ClassVar[str] = "nfs-restart"
     samples: ClassVar[tuple[str, ...]] = ("seconds=5",)
     says: ClassVar[tuple[StepText, ...]] = (
@@ -88,35 +90,35 @@ class NfsRestart(TimeLimited, _ServerFault):
     )
 
     def costs(self, topology: Topology) -> Impact:
-        # one that has just started lets only former clients in for its grace time
-        own = topology.storage.nfs
-        if own is None:
+        # During the grace period, the server accepts only its previous clients.
+        settings = topology.storage.nfs
+        if settings is None:
             return Impact()
-        return Impact(slower_s=self.seconds + own.grace, disturbed=common_impacts.services_of(topology, own.server))
+        return Impact(slower_s=self.seconds + settings.grace, disturbed=common_impacts.services_of(topology, settings.server))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the daemon of the NFS server")})
 
     def inject(self, cluster: ClusterHandle) -> None:
         start = nfs.start_command(cluster.topology.storage.nfs) if self._server(cluster) else ""
-        # in the background: who asks need not stay for it
+        # Restart in the background, so that this call returns immediately.
         cluster.session(self._server(cluster)).run(
             f"rpc.nfsd 0 || exit 1; (sleep {self.seconds:g}; {start}) </dev/null >/dev/null 2>&1 &", within=30)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        """By the age of the kernel's threads; none while it is away."""
+        """Check that no nfsd kernel thread is older than the fault. There are none while the server is down."""
         ages: list[int] = []
 
         def is_young() -> bool:
             ages[:] = process_ages(cluster, self._server(cluster), "nfsd")
             return not any(age > (cluster.clock.now_ns() - since_ns) / 1e9 + 1 for age in ages)
-        cluster.poll(is_young, _NOTICED, "every nfsd that is older than the fault to end", FaultError)
+        cluster.poll(is_young, _NOTICE_TIMEOUT_S, "every nfsd that is older than the fault to end", FaultError)
         if ages and self.seconds >= 1:
-            raise FaultError("not confirmed: the NFS server is there already")
+            raise FaultError("not confirmed: the NFS server is already running again")
         return {"nfsd_threads": len(ages)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        """It comes back by itself; whoever can't wait starts it."""
+        """Start the server, unless it has already restarted by itself."""
         if is_up_after_boot(cluster, self._server(cluster)):
             cluster.session(self._server(cluster)).run(
                 f"pgrep -x nfsd >/dev/null || {nfs.start_command(cluster.topology.storage.nfs)}", within=30)
@@ -125,7 +127,7 @@ class NfsRestart(TimeLimited, _ServerFault):
 @fault
 @dataclass(frozen=True)
 class NfsHang(BridgeRule, _ServerFault):
-    """The NFS server hangs: nothing that is sent to its port, or from it, arrives; all else goes on."""
+    """Makes the NFS server hang, by dropping all packets to and from its NFS port. Its other traffic passes."""
 
     name: ClassVar[str] = "nfs-hang"
     says: ClassVar[tuple[StepText, ...]] = (StepText("the NFS server hangs"),)
@@ -133,7 +135,7 @@ class NfsHang(BridgeRule, _ServerFault):
     _table: ClassVar[str] = "fl_nfs_hang"
 
     def costs(self, topology: Topology) -> Impact:
-        return _all_out(topology)
+        return _server_lost(topology)
 
     def inject(self, cluster: ClusterHandle) -> None:
         server = self._server(cluster)
@@ -144,23 +146,23 @@ class NfsHang(BridgeRule, _ServerFault):
             Drop(Packets("tcp", ports))])
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        if answers(cluster, self._address(cluster)):
+        if answers_null_call(cluster, self._address(cluster)):
             raise FaultError(f"not confirmed: {self._server(cluster)} still answers a NULL call")
         network = cluster.topology.networks_with("storage")[0]
         try:
-            heard = cluster.fabric.answers_arp(self._server(cluster), network, 1.0)
+            answers_arp = cluster.fabric.answers_arp(self._server(cluster), network, 1.0)
         except FencelineError as error:
             raise FaultError(f"not confirmed: {error.message}") from error
-        if not heard:
-            raise FaultError(f"not confirmed: {self._server(cluster)} does not answer ARP either: it is gone, and does "
-                             "not hang")
-        return {"null_call": f"no answer within {_PATIENCE:g} s", "arp": "answers"}
+        if not answers_arp:
+            raise FaultError(f"not confirmed: {self._server(cluster)} does not answer ARP either, so it is down and not hung")
+        return {"null_call": f"no answer within {_CALL_TIMEOUT_S:g} s", "arp": "answers"}
 
 
 @fault
 @dataclass(frozen=True)
 class NfsStale(_ServerFault):
-    """The exports of the NFS server are exchanged: every file handle that a client has is stale."""
+    """Re-exports the NFS server's directories with different fsids, which makes every file handle of its clients stale.
+    """
 
     name: ClassVar[str] = "nfs-stale"
     says: ClassVar[tuple[StepText, ...]] = (
@@ -169,56 +171,56 @@ class NfsStale(_ServerFault):
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the NFS server has its old exports again"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # whoever mounts it anew is served; a stop may fail over what is mounted now
-        return replace(_all_out(topology), stopped=frozenset(), disturbed=_all_out(topology).stopped)
+        # A new mount works, but stopping a service on a stale mount may fail.
+        return replace(_server_lost(topology), stopped=frozenset(), disturbed=_server_lost(topology).stopped)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the exports of the NFS server")})
 
-    def _export(self, cluster: ClusterHandle, added: int) -> None:
+    def _export(self, cluster: ClusterHandle, fsid_offset: int) -> None:
         topology = cluster.topology
         self._server(cluster)
         lines = ["exportfs -ua"]
         for number, name in nfs.fsids(topology.storage.nfs).items():
-            who, _, options = nfs.export_options(topology, name, number + added).partition("(")
-            lines.append(f"exportfs -o {options.rstrip(')')} {who}:{nfs.path(name)}")
+            clients, _, options = nfs.export_options(topology, name, number + fsid_offset).partition("(")
+            lines.append(f"exportfs -o {options.rstrip(')')} {clients}:{nfs.path(name)}")
         cluster.session(self._server(cluster)).run(" && ".join([*lines, "exportfs -f"]), within=30)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._export(cluster, _STALE_FSID)
+        self._export(cluster, _FSID_OFFSET)
 
-    def _states(self, cluster: ClusterHandle) -> dict[str, str]:
-        """What each node that has an export mounted is told by it: "stale", "there" or something else."""
+    def _mount_states(self, cluster: ClusterHandle) -> dict[str, str]:
+        """Access each mounted export, and return the result by node: "stale", "there" or an error message."""
         mountpoints = [service.filesystem.mountpoint for service in cluster.topology.services.values()
                        if service.filesystem and service.filesystem.export]
-        found = {}
+        states = {}
         for node in cluster.topology.cluster_nodes:
             for mountpoint in mountpoints:
                 if cluster.is_running(node) and f"mount {mountpoint}" in cluster.agents.holdings_of(node):
-                    # a new name each time: what is known of the folder is no answer
+                    # Use a new name each time, to bypass the client's cache.
                     name = f".fenceline-{cluster.clock.now_ns()}"
-                    done = cluster.session(node).run(f"timeout 10 touch -c {mountpoint}/{name}", within=20,
+                    result = cluster.session(node).run(f"timeout 10 touch -c {mountpoint}/{name}", within=20,
                                                      check=False)
-                    told = "stale" if "tale file handle" in done.err else done.err.strip()
-                    found[node] = "there" if done.ok else told
-        return found
+                    error = "stale" if "tale file handle" in result.err else result.err.strip()
+                    states[node] = "there" if result.ok else error
+        return states
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        seen: dict[str, str] = {}
+        states: dict[str, str] = {}
 
         def is_stale() -> bool:
-            seen.clear()
-            seen.update(self._states(cluster))
-            return bool(seen) and set(seen.values()) == {"stale"}
-        cluster.poll(is_stale, _NOTICED, f"whoever has it mounted to be told so ({seen or 'nobody has'})", FaultError)
-        return {"clients": dict(seen)}
+            states.clear()
+            states.update(self._mount_states(cluster))
+            return bool(states) and set(states.values()) == {"stale"}
+        cluster.poll(is_stale, _NOTICE_TIMEOUT_S, f"every client with a mount to get a stale file handle ({states or 'none has a mount'})", FaultError)
+        return {"clients": dict(states)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        if is_up_after_boot(cluster, self._server(cluster)):  # one that is off boots with its exports as they were
+        if is_up_after_boot(cluster, self._server(cluster)):  # a server that is off boots with its original exports
             self._export(cluster, 0)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         super().confirm_healed(cluster)
-        cluster.poll(lambda: "stale" not in self._states(cluster).values(), _BACK,
+        cluster.poll(lambda: "stale" not in self._mount_states(cluster).values(), _RECOVERY_TIMEOUT_S,
                      "no client to have a stale file handle", FaultError)
-        return {"clients": self._states(cluster)}
+        return {"clients": self._mount_states(cluster)}

@@ -1,4 +1,4 @@
-"""Faults of the network's shape: who hears whom. All made in the fabric, by rules between the switch's ports."""
+"""Network partitions, injected in the fabric with rules between the switch ports."""
 
 from __future__ import annotations
 
@@ -26,27 +26,27 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Network, shape", "outside: rules between the switch's ports", "the rules are deleted")
+FAMILY = ("Network, partitions", "from outside, with rules between the switch ports", "the rules are deleted")
 
-_WINDOW = 0.6  # s for which frames are counted: a totem token comes every few ms
-_ASKING = 2.5  # s for which they are counted where somebody was made to speak: Linux repeats an ARP question after 1 s
-_SHARE_WITHIN = 30.0  # s for which frames are counted until a share can be told
-_ENOUGH_SENT, _ENOUGH_LOST = 60, 5
+_COUNT_WINDOW_S = 0.6  # time for counting frames; a totem token passes every few ms
+_PROVOKED_WINDOW_S = 2.5  # the same with generated traffic; Linux repeats an ARP request after 1 s
+_LOSS_RATE_TIMEOUT_S = 30.0  # time to collect enough frames to measure a loss rate
+_MIN_SENT, _MIN_LOST = 60, 5
 
 
 @dataclass(frozen=True)
 class _LostLinks(BridgeRule, OnCluster):
-    """Frames from some nodes to some others are dropped in ``networks``. Not a dataclass with fields of its own."""
+    """Base class of faults that drop the frames on some directed links. Subclasses declare the field ``networks``."""
 
     def costs(self, topology: Topology) -> Impact:
         try:
             links = self.links(topology)
-        except FaultError:  # not in this cluster: it is refused when it is injected
+        except FaultError:  # the shape is impossible in this cluster, and injection will refuse it
             return Impact()
         return common_impacts.links_lost(topology, frozenset((network, *link) for network in self.networks for link in links))
 
     def misfit(self, topology: Topology) -> str | None:
-        """Why the cluster can't have this shape; None if it can."""
+        """Return why this shape is impossible in the topology, or None if it is possible."""
         try:
             self.links(topology)
         except FaultError as error:
@@ -54,7 +54,7 @@ class _LostLinks(BridgeRule, OnCluster):
         return None
 
     def links(self, topology: Topology) -> shapes.Links:
-        """Who is not heard by whom."""
+        """Return the links that are lost, as (sender, receiver) pairs."""
         raise NotImplementedError
 
     @property
@@ -63,12 +63,12 @@ class _LostLinks(BridgeRule, OnCluster):
 
     @property
     def _percent(self) -> float:
-        """How many of the links' frames are lost; all."""
+        """The percentage of frames that the links lose."""
         return 100.0
 
     def _ports(self, cluster: ClusterHandle) -> list[tuple[str, str, str]]:
-        """(network, sender, receiver) of every lost link."""
-        topology, found = cluster.topology, []
+        """Return (network, sender, receiver) for every lost link."""
+        topology, ports = cluster.topology, []
         for network in self.networks:
             if network not in topology.networks:
                 raise FaultError(f"no network {network!r}; there are {', '.join(topology.networks)}")
@@ -77,107 +77,111 @@ class _LostLinks(BridgeRule, OnCluster):
                     if node not in topology.nodes:
                         raise FaultError(f"no node {node!r}; there are {', '.join(topology.nodes)}")
                     if network not in topology.networks_of(node):
-                        raise FaultError(f"{node} is not plugged into {network!r}")
-                found.append((network, sender, receiver))
-        return found
+                        raise FaultError(f"{node} is not connected to {network!r}")
+                ports.append((network, sender, receiver))
+        return ports
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.fabric.drop_frames(self._table, self._ports(cluster), self._percent)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        """Between machines that run, by what is lost. One that is off says nothing and hears nothing: that the rule is
-        there when it boots is all there is to see."""
+        """Count the frames sent and received between running machines.
+
+        For a machine that is off, only the existence of the rule can be checked.
+        """
         off = sorted({node for port in self._ports(cluster) for node in port[1:] if not cluster.is_running(node)})
         if off and not self._has_rules(cluster):
             raise FaultError("not confirmed: the rule that drops the frames is not there")
         ports = [port for port in self._ports(cluster) if not set(port[1:]) & set(off)]
         if not ports:
             return {"rule": "there", "silent": off}
-        # what had passed the switch before is still on its way, and no event tells when it has come
+        # Wait for frames that passed the switch before the rule was added. No event reports their arrival.
         lines = [cluster.topology.networks[network].line or LinkQuality() for network, _, _ in ports]
         cluster.clock.sleep(2 * max(line.latency + line.jitter for line in lines))
-        sent, heard = self._count(cluster, ports, _WINDOW)
+        sent, received = self._count_frames(cluster, ports, _COUNT_WINDOW_S)
         if not all(sent):
             silent = {port[1:] for port, count in zip(ports, sent, strict=True) if not count}
 
             def provoke() -> None:
                 for sender, receiver in sorted(silent):
-                    self._call_out(cluster, sender, receiver)
-            again = self._count(cluster, ports, _ASKING, provoke)
-            sent, heard = ([a + b for a, b in zip(*pair, strict=True)]
-                           for pair in ((sent, again[0]), (heard, again[1])))
-        for (network, sender, receiver), said, got in zip(ports, sent, heard, strict=True):
-            if got:
-                raise FaultError(f"not confirmed: {receiver} still gets frames from {sender} on {network} ({got})")
-            if not said:
-                raise FaultError(f"not confirmed: {sender} sent {receiver} nothing on {network}: nothing to lose")
-        seen = {"links": len(ports), "frames_sent": sum(sent), "frames_heard": sum(heard)}
-        return seen | {"silent": off} if off else seen
+                    self._generate_traffic(cluster, sender, receiver)
+            second_count = self._count_frames(cluster, ports, _PROVOKED_WINDOW_S, provoke)
+            sent, received = ([a + b for a, b in zip(*pair, strict=True)]
+                           for pair in ((sent, second_count[0]), (received, second_count[1])))
+        for (network, sender, receiver), sent_count, received_count in zip(ports, sent, received, strict=True):
+            if received_count:
+                raise FaultError(f"not confirmed: {receiver} still receives frames from {sender} on {network} ({received_count})")
+            if not sent_count:
+                raise FaultError(f"not confirmed: {sender} sent no frames to {receiver} on {network}, so none could be lost")
+        evidence = {"links": len(ports), "frames_sent": sum(sent), "frames_heard": sum(received)}
+        return evidence | {"silent": off} if off else evidence
 
-    def _count(self, cluster: ClusterHandle, ports: Sequence[tuple[str, str, str]], window: float,
+    def _count_frames(self, cluster: ClusterHandle, ports: Sequence[tuple[str, str, str]], window_s: float,
                provoke: Callable[[], None] | None = None) -> tuple[list[int], list[int]]:
-        """Frames that each sender sent to each receiver or to everybody within ``window`` s (a machine that it does not
-        know yet it asks for by a broadcast), and those that came there."""
+        """Count frames for ``window_s`` seconds, and return the numbers sent and received on each link.
+
+        Broadcasts count as sent, because a sender first looks up an unknown receiver by broadcast.
+        """
         fabric = cluster.fabric
         watches = [Watch(fabric.tap(receiver, network), fabric.mac(sender, network)) for network, sender, receiver
                    in ports]
         watches += [Watch(fabric.tap(sender, network), fabric.mac(sender, network), fabric.mac(receiver, network))
                     for network, sender, receiver in ports]
-        counts = fabric.count_frames(watches, window, provoke)
+        counts = fabric.count_frames(watches, window_s, provoke)
         return counts[len(ports):], counts[:len(ports)]
 
-    def _call_out(self, cluster: ClusterHandle, sender: str, receiver: str) -> None:
-        """Makes ``sender`` send something to ``receiver`` for the next 2 s: a network may be idle."""
-        line = "".join(f"echo fenceline >/dev/udp/{address(cluster.topology, receiver, network)}/9; "
+    def _generate_traffic(self, cluster: ClusterHandle, sender: str, receiver: str) -> None:
+        """Make ``sender`` send packets to ``receiver`` for 2 s, because the network may be idle."""
+        send_commands = "".join(f"echo fenceline >/dev/udp/{address(cluster.topology, receiver, network)}/9; "
                        for network in self.networks)  # port 9: discard
         cluster.session(sender).run(
-            ["bash", "-c", f"(for i in 1 2 3 4 5 6 7 8 9 10; do {line} sleep 0.2; done) </dev/null >/dev/null 2>&1 &"],
+            ["bash", "-c", f"(for i in 1 2 3 4 5 6 7 8 9 10; do {send_commands} sleep 0.2; done) </dev/null >/dev/null 2>&1 &"],
             within=10)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):
             raise FaultError("the rule that drops the frames is still there")
-        # a node may be booting, after having been fenced: it is heard as soon as it has
+        # A node may be booting after it was fenced, so keep trying.
         deadline = Deadline(cluster.clock, cluster.boot_deadline)
         while True:
             ports = [port for port in self._ports(cluster)
                      if all(cluster.is_running(node) for node in port[1:])]
             for sender, receiver in sorted({port[1:] for port in ports}):
-                with contextlib.suppress(FencelineError):  # while it boots
-                    self._call_out(cluster, sender, receiver)
-            _, heard = self._count(cluster, ports, _WINDOW)
-            silent = [port for port, count in zip(ports, heard, strict=True) if not count]
+                with contextlib.suppress(FencelineError):  # it is still booting
+                    self._generate_traffic(cluster, sender, receiver)
+            _, received = self._count_frames(cluster, ports, _COUNT_WINDOW_S)
+            silent = [port for port, count in zip(ports, received, strict=True) if not count]
             if not silent:
-                return {"rule": "gone", "links": len(ports), "frames_heard": sum(heard)}
+                return {"rule": "gone", "links": len(ports), "frames_heard": sum(received)}
             if deadline.has_passed:
-                raise FaultError(", ".join(f"{receiver} hears nothing from {sender} on {network}"
+                raise FaultError(", ".join(f"{receiver} receives nothing from {sender} on {network}"
                                            for network, sender, receiver in silent))
 
 
-def _one_and_the_others(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
-    return shapes.isolate(stage.cluster.topology.cluster_nodes, words["node"])
+def _one_against_rest(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+    return shapes.isolate(context.cluster.topology.cluster_nodes, arguments["node"])
 
 
-def _halves(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
-    return shapes.halves(stage.cluster.topology.cluster_nodes)
+def _halves(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+    return shapes.halves(context.cluster.topology.cluster_nodes)
 
 
-def _everybody_alone(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
-    return tuple((node,) for node in stage.cluster.topology.cluster_nodes)
+def _all_isolated(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+    return tuple((node,) for node in context.cluster.topology.cluster_nodes)
 
 
-def _two(stage: StepContext, words: Mapping[str, Any]) -> shapes.Groups:
-    return (words["node"],), (words["other"],)
+def _two_nodes(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+    return (arguments["node"],), (arguments["other"],)
 
 
-#: What heals a network that is no longer whole, whatever its shape.
-MENDED = (StepText("the partition is mended"),)
+#: The heal step of all partitions.
+_HEAL_STEPS = (StepText("the partition is mended"),)
 
 
 @fault
 @dataclass(frozen=True)
 class Partition(_LostLinks):
-    """The network falls into ``groups`` that don't hear each other in ``networks``."""
+    """Splits the nodes into ``groups`` that cannot reach each other in ``networks``."""
 
     groups: Annotated[tuple[tuple[str, ...], ...], Groups(NODE)]
     networks: Networks
@@ -191,21 +195,21 @@ class Partition(_LostLinks):
         "groups={active}|{storage-host} networks={storage-net}",
     )
     says: ClassVar[tuple[StepText, ...]] = (
-        StepText("the <networks> splits into <node:node> and the others", groups=_one_and_the_others),
+        StepText("the <networks> splits into <node:node> and the others", groups=_one_against_rest),
         StepText("the <networks> splits into two halves", groups=_halves),
-        StepText("the <networks> falls apart, every node alone", groups=_everybody_alone),
-        StepText("<node:node> and <other:node> don't hear each other any more on the <networks>", groups=_two),
+        StepText("the <networks> falls apart, every node alone", groups=_all_isolated),
+        StepText("<node:node> and <other:node> don't hear each other any more on the <networks>", groups=_two_nodes),
     )
-    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
+    heal_says: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def __post_init__(self) -> None:
         shapes.groups(self.groups)
 
     @property
     def targets(self) -> tuple[str, ...]:
-        # all but the largest: those that can't be expected to go on
-        kept = max(self.groups, key=len)
-        return tuple(node for group in self.groups if group is not kept for node in group)
+        # All groups but the largest, which is expected to keep running.
+        largest = max(self.groups, key=len)
+        return tuple(node for group in self.groups if group is not largest for node in group)
 
     def links(self, topology: Topology) -> shapes.Links:
         return shapes.groups(self.groups)
@@ -214,10 +218,10 @@ class Partition(_LostLinks):
 @fault
 @dataclass(frozen=True)
 class OneWay(_LostLinks):
-    """What ``sender`` sends to ``receiver`` in ``networks`` is lost; the other way round it is not."""
+    """Drops everything that ``sender`` sends to ``receiver`` in ``networks``. The opposite direction still works."""
 
     sender: Node
-    receiver: Annotated[Node, ", another one"]
+    receiver: Annotated[Node, "must differ from the sender"]
     networks: Networks
     name: ClassVar[str] = "one-way"
     samples: ClassVar[tuple[str, ...]] = (
@@ -226,7 +230,7 @@ class OneWay(_LostLinks):
         "sender={active} receiver={real-server} networks={service-net}",
     )
     says: ClassVar[tuple[StepText, ...]] = (StepText("<sender> is not heard by <receiver> any more on the <networks>"),)
-    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
+    heal_says: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def __post_init__(self) -> None:
         shapes.one_way(self.sender, self.receiver)
@@ -242,9 +246,11 @@ class OneWay(_LostLinks):
 @fault
 @dataclass(frozen=True)
 class LinkLoss(OneWay):
-    """``percent`` of what ``sender`` sends to ``receiver`` in ``networks`` are lost at random; nothing else is."""
+    """Drops a random ``percent`` of the frames that ``sender`` sends to ``receiver`` in ``networks``. Other links are
+    not affected.
+    """
 
-    percent: Annotated[float, Percent(), "of the frames"] = 50.0
+    percent: Annotated[float, Percent(), "share of the frames"] = 50.0
     name: ClassVar[str] = "link-loss"
     samples: ClassVar[tuple[str, ...]] = (
         "sender={active} receiver={standby} networks={heartbeat-nets} percent=20",
@@ -253,29 +259,29 @@ class LinkLoss(OneWay):
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("<percent> % of the packets from <sender> to <receiver> on the <networks> are lost"),
     )
-    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
+    heal_says: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     @property
     def _percent(self) -> float:
         return self.percent
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        ports, sent, heard = self._ports(cluster), 0, 0
-        deadline = Deadline(cluster.clock, _SHARE_WITHIN)
-        while sent * self.percent / 100 < _ENOUGH_LOST or sent < _ENOUGH_SENT:
+        ports, sent, received = self._ports(cluster), 0, 0
+        deadline = Deadline(cluster.clock, _LOSS_RATE_TIMEOUT_S)
+        while sent * self.percent / 100 < _MIN_LOST or sent < _MIN_SENT:
             if deadline.has_passed:
                 raise FaultError(f"not confirmed: {self.sender} sent {self.receiver} only {sent} frames in "
-                                 f"{_SHARE_WITHIN:g} s")
-            counted = self._count(cluster, ports, _ASKING, lambda: self._call_out(cluster, self.sender, self.receiver))
-            sent, heard = sent + sum(counted[0]), heard + sum(counted[1])
-        lost = max(0.0, 100 * (1 - heard / sent))  # what was sent just before the count may be heard in it
-        if abs(lost - self.percent) > by_chance(self.percent, sent) + 1:
-            raise FaultError(f"not confirmed: {lost:.1f} % of {sent} frames from {self.sender} to {self.receiver} were "
+                                 f"{_LOSS_RATE_TIMEOUT_S:g} s")
+            counted = self._count_frames(cluster, ports, _PROVOKED_WINDOW_S, lambda: self._generate_traffic(cluster, self.sender, self.receiver))
+            sent, received = sent + sum(counted[0]), received + sum(counted[1])
+        lost_percent = max(0.0, 100 * (1 - received / sent))  # frames sent just before counting may arrive during it
+        if abs(lost_percent - self.percent) > by_chance(self.percent, sent) + 1:
+            raise FaultError(f"not confirmed: {lost_percent:.1f} % of {sent} frames from {self.sender} to {self.receiver} were "
                              f"lost, {self.percent:g} % wanted")
-        return {"frames_sent": sent, "frames_heard": heard, "lost_percent": round(lost, 2)}
+        return {"frames_sent": sent, "frames_heard": received, "lost_percent": round(lost_percent, 2)}
 
     def costs(self, topology: Topology) -> Impact:
-        # what loses half is as good as cut; what loses less may cost a token now and then
+        # A link that loses half its frames counts as cut. A lower loss may cause an occasional token timeout.
         if self.percent >= packet_impacts.CUT_PERCENT:
             return super().costs(topology)
         links = frozenset((network, self.sender, self.receiver) for network in self.networks)
@@ -286,35 +292,39 @@ class LinkLoss(OneWay):
 @fault
 @dataclass(frozen=True)
 class PartitionBridge(_LostLinks):
-    """Two halves of the cluster don't hear each other in ``networks``, and ``node`` hears both."""
+    """Splits the cluster into two halves that cannot reach each other in ``networks``, while ``node`` still reaches
+    both. Needs at least three nodes.
+    """
 
-    node: Annotated[Node, ", the one in the middle of three or more"]
+    node: Annotated[Node, "the node that reaches both halves"]
     networks: Networks
     name: ClassVar[str] = "partition-bridge"
     samples: ClassVar[tuple[str, ...]] = ("node={third} networks={heartbeat-nets}",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("the <networks> splits into two halves that both hear <node>"),)
-    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
+    heal_says: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def links(self, topology: Topology) -> shapes.Links:
-        return _possible(lambda: shapes.bridge(topology.cluster_nodes, self.node))
+        return _links_or_fault_error(lambda: shapes.bridge(topology.cluster_nodes, self.node))
 
 
 @fault
 @dataclass(frozen=True)
 class PartitionRing(_LostLinks):
-    """Every node hears a majority of the cluster in ``networks``, and no two the same one; of four or more nodes."""
+    """Lets every node see a different majority of the cluster in ``networks`` (a ring of overlapping majorities). Needs
+    at least four nodes.
+    """
 
     networks: Networks
     name: ClassVar[str] = "partition-ring"
     samples: ClassVar[tuple[str, ...]] = ("networks={heartbeat-nets}",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("every node hears a majority of its own on the <networks>"),)
-    heal_says: ClassVar[tuple[StepText, ...]] = MENDED
+    heal_says: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def links(self, topology: Topology) -> shapes.Links:
-        return _possible(lambda: shapes.ring(topology.cluster_nodes))
+        return _links_or_fault_error(lambda: shapes.ring(topology.cluster_nodes))
 
 
-def _possible(shape: Any) -> shapes.Links:
+def _links_or_fault_error(shape: Any) -> shapes.Links:
     try:
         return shape()
     except ValueError as error:

@@ -1,4 +1,4 @@
-"""Faults of what decides who may go on: the quorum device, the votes that are expected, the ping node."""
+"""Faults of quorum and tie-breaking: the quorum device, the expected votes, and ping nodes."""
 
 from __future__ import annotations
 
@@ -23,57 +23,58 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Quorum", "on the quorum device, by corosync's own command, or in the fabric", "the opposite")
+FAMILY = ("Quorum", "on the quorum device, with corosync-quorumtool, or in the fabric", "the change is reverted")
 
-_NOTICED = 30.0  # s within which every member has noticed
+_NOTICE_TIMEOUT_S = 30.0  # time until every member must have noticed the change
 _EXPECTED = re.compile(r"^Expected votes:\s*(\d+)", re.MULTILINE)
-# the quorum device is node 0 there
+# corosync-quorumtool lists the quorum device as node 0.
 _DEVICE = re.compile(r"^\s*0\s+(\d+)\s.*Qdevice", re.MULTILINE)
 
 
 def parse_expected(text: str) -> int | None:
-    """The expected votes that ``corosync-quorumtool -s`` tells; None where it tells none."""
+    """Return the expected votes in the output of ``corosync-quorumtool -s``, or None if they are missing."""
     match = _EXPECTED.search(text)
     return int(match[1]) if match else None
 
 
 def parse_device_votes(text: str) -> int | None:
-    """The votes that the quorum device gives, as ``corosync-quorumtool -s`` tells; None where there is no device."""
+    """Return the votes of the quorum device in the output of ``corosync-quorumtool -s``, or None if there is no device.
+    """
     match = _DEVICE.search(text)
     return int(match[1]) if match else None
 
 
-def _told(cluster: ClusterHandle, node: str) -> str:
-    # its exit status is 2 where there is no quorum
+def _quorum_status(cluster: ClusterHandle, node: str) -> str:
+    # The exit status is 2 without quorum.
     return cluster.session(node).run(["corosync-quorumtool", "-s"], within=20, check=False).out
 
 
-def _members(cluster: ClusterHandle) -> list[str]:
+def _running_members(cluster: ClusterHandle) -> list[str]:
     return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)]
 
 
-def _wait_all(cluster: ClusterHandle, parse: Any, wanted: Any, what: str) -> dict[str, Any]:
-    """What ``parse`` makes of every running member's words, once it is ``wanted`` of all.
+def _wait_for_all_members(cluster: ClusterHandle, parse: Any, is_expected: Any, what: str) -> dict[str, Any]:
+    """Wait until the parsed quorum status of every running member is as expected, and return the values by node.
 
     Raises:
-        FaultError: it is not within 30 s.
+        FaultError: If that takes more than 30 s.
     """
-    seen: dict[str, Any] = {}
+    values: dict[str, Any] = {}
 
-    def is_so() -> bool:
-        seen.update({node: parse(_told(cluster, node)) for node in _members(cluster)})
-        return bool(seen) and all(wanted(value) for value in seen.values())
+    def all_agree() -> bool:
+        values.update({node: parse(_quorum_status(cluster, node)) for node in _running_members(cluster)})
+        return bool(values) and all(is_expected(value) for value in values.values())
     try:
-        cluster.poll(is_so, _NOTICED, what, FaultError)
+        cluster.poll(all_agree, _NOTICE_TIMEOUT_S, what, FaultError)
     except FaultError as error:
-        raise FaultError(f"{error.message}; they tell {seen}") from error
-    return seen
+        raise FaultError(f"{error.message}; they report {values}") from error
+    return values
 
 
 @fault
 @dataclass(frozen=True)
 class QuorumDeviceStop(OnCluster):
-    """The quorum device's daemon (corosync-qnetd) is stopped: it gives nobody its vote."""
+    """Stops corosync-qnetd on the quorum device, so that no partition gets its vote."""
 
     name: ClassVar[str] = "quorum-device-stop"
     needs: ClassVar[tuple[str, ...]] = ("quorum device",)
@@ -97,25 +98,27 @@ class QuorumDeviceStop(OnCluster):
         self._systemctl(cluster, "stop")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return {"device_votes": _wait_all(cluster, parse_device_votes, lambda votes: votes == 0,
+        return {"device_votes": _wait_for_all_members(cluster, parse_device_votes, lambda votes: votes == 0,
                                           "every member to miss the quorum device's vote")}
 
     def heal(self, cluster: ClusterHandle) -> None:
         self._systemctl(cluster, "start")
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return {"device_votes": _wait_all(cluster, parse_device_votes, bool,
+        return {"device_votes": _wait_for_all_members(cluster, parse_device_votes, bool,
                                           "every member to have the quorum device's vote again")}
 
 
 @fault
 @dataclass(frozen=True)
 class ExpectedVotes(OnCluster):
-    """The cluster is told to expect ``votes`` votes, by mistake: of too many the majority is lost too soon."""
+    """Sets Corosync's expected votes to ``votes``, as an administrator might by mistake. If the value is too high, the
+    cluster loses quorum too early.
+    """
 
-    votes: Annotated[int, Count(1, 64, "votes"), "(corosync refuses some of which the members are no majority)"]
+    votes: Annotated[int, Count(1, 64, "votes"), "the new value (Corosync refuses some values that would leave the members without a majority)"]
     name: ClassVar[str] = "expected-votes"
-    # never drawn: it changes what quorum is, so that no partition is owed what the topology says
+    # Excluded from chaos: it redefines quorum, so the topology no longer says which partition must run the services.
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("votes=5",)
     needs: ClassVar[tuple[str, ...]] = ("quorum",)
@@ -125,38 +128,38 @@ class ExpectedVotes(OnCluster):
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the expected votes")})
 
-    def _set(self, cluster: ClusterHandle, votes: int) -> None:
-        members = _members(cluster)
+    def _set_votes(self, cluster: ClusterHandle, votes: int) -> None:
+        members = _running_members(cluster)
         if not cluster.topology.stack.on_corosync or not members:
             raise FaultError(f"{cluster.topology.name} has no corosync that counts votes")
         cluster.session(members[0]).run(["corosync-quorumtool", "-e", str(votes)], within=20)
 
-    def _own(self, cluster: ClusterHandle) -> int:
+    def _configured_votes(self, cluster: ClusterHandle) -> int:
         return cluster.topology.expected_votes
 
     def costs(self, topology: Topology) -> Impact:
         return Impact(votes=self.votes)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._set(cluster, self.votes)
+        self._set_votes(cluster, self.votes)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return {"expected_votes": _wait_all(cluster, parse_expected, lambda votes: votes == self.votes,
+        return {"expected_votes": _wait_for_all_members(cluster, parse_expected, lambda votes: votes == self.votes,
                                             f"every member to expect {self.votes} votes")}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        self._set(cluster, self._own(cluster))
+        self._set_votes(cluster, self._configured_votes(cluster))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        wanted = self._own(cluster)
-        return {"expected_votes": _wait_all(cluster, parse_expected, lambda votes: votes == wanted,
-                                            f"every member to expect {wanted} votes again")}
+        configured = self._configured_votes(cluster)
+        return {"expected_votes": _wait_for_all_members(cluster, parse_expected, lambda votes: votes == configured,
+                                            f"every member to expect {configured} votes again")}
 
 
 @fault
 @dataclass(frozen=True)
 class PingLost(BridgeRule):
-    """The machine ``pinged`` answers no ping: a ping node is lost, and whatever else it does goes on."""
+    """Drops all pings to the ping node ``pinged``. Its other traffic is not affected."""
 
     pinged: Pinged
     name: ClassVar[str] = "ping-lost"
@@ -173,44 +176,43 @@ class PingLost(BridgeRule):
 
     def _address(self, cluster: ClusterHandle) -> str:
         topology = cluster.topology
-        found = ping_address(topology, self.pinged) if self.pinged in (CLIENT_NAME, *topology.nodes) else None
-        if found is None:
-            raise FaultError(f"{self.pinged!r} is in no network of all members; there are {CLIENT_NAME}, "
-                             f"{', '.join(topology.nodes)}")
-        return str(found)
+        ip = ping_address(topology, self.pinged) if self.pinged in (CLIENT_NAME, *topology.nodes) else None
+        if ip is None:
+            raise FaultError(f"{self.pinged!r} is in no network that all members share; there are {CLIENT_NAME}, {', '.join(topology.nodes)}")
+        return str(ip)
 
     def costs(self, topology: Topology) -> Impact:
-        # every member misses it alike: none is worth less than another, but by a rule all may be worth too little
+        # All members lose the ping node equally, so none is preferred. A location rule may still exclude them all.
         return Impact(stopped=topology.stack.stopped_without(topology, {self.pinged}))
 
     def borne(self, topology: Topology) -> float:
-        """For how long (s) it costs nothing."""
+        """Return the seconds for which the stack tolerates a missing ping node."""
         return topology.stack.ping_loss_timeout_s
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.fabric.drop_packets(self._table, [Drop(Packets("ping", to=self._address(cluster)))])
 
-    def _answered(self, cluster: ClusterHandle) -> dict[str, int]:
-        """How many of four pings each running member got an answer to."""
+    def _ping_replies(self, cluster: ClusterHandle) -> dict[str, int]:
+        """Send four pings from each running member, and return the number of replies by node."""
         command = ping_command(self._address(cluster), 4, 0.2)
-        found = {}
-        for node in _members(cluster):
+        replies = {}
+        for node in _running_members(cluster):
             try:
-                found[node] = parse_ping(cluster.session(node).run(command, within=20, check=False).out).received
+                replies[node] = parse_ping(cluster.session(node).run(command, within=20, check=False).out).received
             except (ValueError, FencelineError) as error:
                 raise FaultError(f"{node} can't ping: {error}") from error
-        return found
+        return replies
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        found = self._answered(cluster)
-        if any(found.values()) or not found:
-            raise FaultError(f"not confirmed: {self.pinged} still answers pings: {found}")
-        return {"answers_to_4_pings": found}
+        replies = self._ping_replies(cluster)
+        if any(replies.values()) or not replies:
+            raise FaultError(f"not confirmed: {self.pinged} still answers pings: {replies}")
+        return {"answers_to_4_pings": replies}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):
             raise FaultError(f"the rule that drops the pings of {self.pinged} is still there")
-        found = self._answered(cluster)
-        if not all(found.values()):
-            raise FaultError(f"{self.pinged} does not answer pings: {found}")
-        return {"answers_to_4_pings": found}
+        replies = self._ping_replies(cluster)
+        if not all(replies.values()):
+            raise FaultError(f"{self.pinged} does not answer pings: {replies}")
+        return {"answers_to_4_pings": replies}

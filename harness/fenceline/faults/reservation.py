@@ -1,5 +1,4 @@
-"""SCSI-3 persistent reservations of a LUN: made by the nodes themselves, and lost as by a failover of the array's
-controller that forgot them."""
+"""SCSI-3 persistent reservations of a LUN: creating one, and losing it as in a failover of the array's controller."""
 
 from __future__ import annotations
 
@@ -21,20 +20,20 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Storage, reservations", "inside: by the nodes' own SCSI commands", "reserved again, or cleared")
+FAMILY = ("Storage, reservations", "inside the guests, with sg_persist", "the reservation is restored or cleared")
 
 _KEY = re.compile(r"^\s+0x([0-9a-f]+)\s*$", re.MULTILINE)
 _HOLDER = re.compile(r"^\s+Key=0x([0-9a-f]+)", re.MULTILINE)
 _TRIES = 4
 _NOT_READY = "Device not ready"
-_TYPE = 5  # write exclusive, registrants only (SPC-4, 5.13)
+_RESERVATION_TYPE = 5  # write exclusive, registrants only (SPC-4, 5.13)
 
 
 def parse_keys(text: str) -> frozenset[int]:
-    """The registered keys that ``sg_persist --in --read-keys`` tells.
+    """Return the registered keys in the output of ``sg_persist --in --read-keys``.
 
     Raises:
-        ValueError: it tells nothing of keys.
+        ValueError: If the output is not recognised.
     """
     if "NO registered reservation keys" in text:
         return frozenset()
@@ -44,10 +43,10 @@ def parse_keys(text: str) -> frozenset[int]:
 
 
 def parse_holder(text: str) -> int | None:
-    """The key that holds the reservation, as ``sg_persist --in --read-reservation`` tells; None where none does.
+    """Return the key of the holder in the output of ``sg_persist --in --read-reservation``, or None if there is none.
 
     Raises:
-        ValueError: it tells nothing of a reservation.
+        ValueError: If the output is not recognised.
     """
     if "NO reservation held" in text:
         return None
@@ -58,69 +57,74 @@ def parse_holder(text: str) -> int | None:
 
 
 @dataclass(frozen=True)
-class _Reservation(OnCluster):
-    """Something that becomes of the reservation of ``lun``."""
+class _ReservationFault(OnCluster):
+    """Base class of faults that change the reservation of ``lun``."""
 
     lun: Lun
 
     def costs(self, topology: Topology) -> Impact:
-        # members are registered, and write: what is lost with it is what keeps others off
+        # Members can write either way. The reservation only keeps other initiators out.
         return Impact()
 
-    def _members(self, cluster: ClusterHandle) -> dict[str, int]:
-        """The members that run, with the key of each."""
-        lun_number(cluster, self.lun)  # or its error
-        found = {node: number for number, node in enumerate(cluster.topology.cluster_nodes, 1)
+    def _member_keys(self, cluster: ClusterHandle) -> dict[str, int]:
+        """Return the reservation key of each running member."""
+        lun_number(cluster, self.lun)  # raises for an unknown LUN
+        keys = {node: number for number, node in enumerate(cluster.topology.cluster_nodes, 1)
                  if cluster.is_running(node)}
-        if not found:
-            raise FaultError("no member runs that could speak with the target")
-        return found
+        if not keys:
+            raise FaultError("no member is running that could send commands to the target")
+        return keys
 
-    def _sg(self, cluster: ClusterHandle, node: str, words: str) -> str:
-        """What sg_persist answers. A target first tells a node that others changed something ("Unit attention"), and
-        only then obeys; and LIO registers a key and says "Device not ready": what became of it is read back."""
+    def _sg_persist(self, cluster: ClusterHandle, node: str, arguments: str) -> str:
+        """Run sg_persist on a node, and return its output.
+
+        After a change by another node, the target first answers "Unit attention", so the command is retried. LIO
+        answers "Device not ready" although it has registered the key, so that error is ignored and callers read the
+        result back.
+        """
         session = cluster.session(node)
         session.wait(cluster.boot_deadline)
         for _ in range(_TRIES):
-            done = session.run(f"sg_persist {words} {disk_path(self.lun)}", within=20, check=False)
-            if done.ok or "Unit attention" not in done.out + done.err:
+            result = session.run(f"sg_persist {arguments} {disk_path(self.lun)}", within=20, check=False)
+            if result.ok or "Unit attention" not in result.out + result.err:
                 break
-        if not done.ok and _NOT_READY not in done.out + done.err:
-            raise FaultError(f"{node}: sg_persist {words}: {(done.err or done.out).strip()[-200:]}")
-        return done.out
+        if not result.ok and _NOT_READY not in result.out + result.err:
+            raise FaultError(f"{node}: sg_persist {arguments}: {(result.err or result.out).strip()[-200:]}")
+        return result.out
 
-    def _told(self, cluster: ClusterHandle, node: str) -> tuple[frozenset[int], int | None]:
-        """The registered keys and the holder's, as the target tells ``node``."""
+    def _read_reservation(self, cluster: ClusterHandle, node: str) -> tuple[frozenset[int], int | None]:
+        """Return the registered keys and the holder's key, as seen from a node."""
         try:
-            return (parse_keys(self._sg(cluster, node, "--in --read-keys")),
-                    parse_holder(self._sg(cluster, node, "--in --read-reservation")))
+            return (parse_keys(self._sg_persist(cluster, node, "--in --read-keys")),
+                    parse_holder(self._sg_persist(cluster, node, "--in --read-reservation")))
         except ValueError as error:
             raise FaultError(f"{node}: {error}") from error
 
     def _reserve(self, cluster: ClusterHandle) -> None:
-        members = self._members(cluster)
+        members = self._member_keys(cluster)
         for node, key in members.items():
-            self._sg(cluster, node, f"--out --register-ignore --param-sark={key:#x}")
+            self._sg_persist(cluster, node, f"--out --register-ignore --param-sark={key:#x}")
         holder, key = next(iter(members.items()))
-        self._sg(cluster, holder, f"--out --reserve --param-rk={key:#x} --prout-type={_TYPE}")
+        self._sg_persist(cluster, holder, f"--out --reserve --param-rk={key:#x} --prout-type={_RESERVATION_TYPE}")
 
     def _clear(self, cluster: ClusterHandle) -> bool:
-        """Clears all; returns whether there was anything."""
-        for node, key in self._members(cluster).items():
-            if key in self._told(cluster, node)[0]:
-                self._sg(cluster, node, f"--out --clear --param-rk={key:#x}")
+        """Clear the reservation and all keys, and return whether any member was registered."""
+        for node, key in self._member_keys(cluster).items():
+            if key in self._read_reservation(cluster, node)[0]:
+                self._sg_persist(cluster, node, f"--out --clear --param-rk={key:#x}")
                 return True
         return False
 
-    def _is_reserved(self, cluster: ClusterHandle) -> dict[str, Any]:
-        members = self._members(cluster)
-        keys, holder = self._told(cluster, list(members)[-1])  # not by the one that reserved it, where there is another
+    def _confirm_reserved(self, cluster: ClusterHandle) -> dict[str, Any]:
+        members = self._member_keys(cluster)
+        # if possible, ask a node other than the one that reserved it
+        keys, holder = self._read_reservation(cluster, list(members)[-1])
         if not set(members.values()) <= keys or holder not in members.values():
             raise FaultError(f"{self.lun} is not reserved for all members: registered {sorted(keys)}, held by {holder}")
         return {"registered": sorted(keys), "holder": holder}
 
-    def _is_free(self, cluster: ClusterHandle) -> dict[str, Any]:
-        keys, holder = self._told(cluster, list(self._members(cluster))[-1])
+    def _confirm_not_reserved(self, cluster: ClusterHandle) -> dict[str, Any]:
+        keys, holder = self._read_reservation(cluster, list(self._member_keys(cluster))[-1])
         if keys or holder is not None:
             raise FaultError(f"{self.lun} is still reserved: registered {sorted(keys)}, held by {holder}")
         return {"registered": [], "holder": None}
@@ -128,12 +132,13 @@ class _Reservation(OnCluster):
 
 @fault
 @dataclass(frozen=True)
-class LunReserved(_Reservation):
-    """``lun`` is reserved for the members (write exclusive, registrants only): no fault by itself, but what can be
-    lost."""
+class LunReserved(_ReservationFault):
+    """Reserves ``lun`` for the cluster nodes (write exclusive, registrants only). This is not a failure, but the
+    precondition for ``reservation-lost``.
+    """
 
     name: ClassVar[str] = "lun-reserved"
-    # never drawn: no fault: it is what the loss of a reservation needs first
+    # Excluded from chaos: it is only the precondition for losing a reservation.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (StepText(given="the LUN <lun> is reserved for the cluster nodes"),)
 
@@ -144,22 +149,24 @@ class LunReserved(_Reservation):
         self._reserve(cluster)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return self._is_reserved(cluster)
+        return self._confirm_reserved(cluster)
 
     def heal(self, cluster: ClusterHandle) -> None:
         self._clear(cluster)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return self._is_free(cluster)
+        return self._confirm_not_reserved(cluster)
 
 
 @fault
 @dataclass(frozen=True)
-class ReservationLost(_Reservation):
-    """The target forgets the reservation of ``lun`` and who was registered: everybody may write again."""
+class ReservationLost(_ReservationFault):
+    """Makes the target forget the reservation of ``lun`` and all registered keys, so that any initiator can write to
+    it.
+    """
 
     name: ClassVar[str] = "reservation-lost"
-    # never drawn: where the reservation is all that keeps others off, nothing of the cluster's can be in its place
+    # Excluded from chaos: if only the reservation keeps other nodes out, the cluster has no substitute for it.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (StepText("the target loses the reservation of the LUN <lun>"),)
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the LUN <lun> is reserved again"),)
@@ -169,10 +176,10 @@ class ReservationLost(_Reservation):
 
     def inject(self, cluster: ClusterHandle) -> None:
         if not self._clear(cluster):
-            raise FaultError(f"{self.lun} is not reserved by anybody: there is nothing to lose")
+            raise FaultError(f"{self.lun} is not reserved, so there is no reservation to lose")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return self._is_free(cluster)
+        return self._confirm_not_reserved(cluster)
 
     def _was_reserved(self, cluster: ClusterHandle) -> bool:
         return any(active.fault.lun == self.lun for active in cluster.faults.active_by_name(LunReserved.name))
@@ -182,4 +189,4 @@ class ReservationLost(_Reservation):
             self._reserve(cluster)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return self._is_reserved(cluster) if self._was_reserved(cluster) else self._is_free(cluster)
+        return self._confirm_reserved(cluster) if self._was_reserved(cluster) else self._confirm_not_reserved(cluster)

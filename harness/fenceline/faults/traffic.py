@@ -1,4 +1,4 @@
-"""Faults of packets made in the fabric: too slow (tbf), one kind dropped. What netem does is in ``netem``."""
+"""Rate limits (tbf) and selective packet drops, injected in the fabric. See ``netem`` for other packet faults."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
-from fenceline.faults.network import PacketDrop, running_in
+from fenceline.faults.cables import PacketDrop, running_in
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.step_text import StepText
 from fenceline.guest.ping import parse_ping, ping_command
@@ -24,40 +24,42 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Network, packets", "outside: in the fabric", "the queueing discipline or the rules are deleted")
+FAMILY = ("Network, packets", "from outside, in the fabric", "the queueing discipline or the rules are deleted")
 
-#: A card is sent more than it may receive for as long as so many bytes take, and for so many s at least and at most.
-#: Meanwhile hardly a heartbeat passes: on a line that is fast enough for them, a whole second of it cost the token.
-_FLOOD_BYTES, _FLOOD_LEAST, _FLOOD = 40_000, 0.25, 1.0
-_FLOODS = 3  # times that it is tried: a busy host may keep us from sending that much
-_ARP_WITHIN = 0.5  # s that an answer to ARP may take
+#: A rate limit is confirmed by flooding the interface for as long as this many bytes take, within these bounds. The
+#: flood must be short because it blocks heartbeats: a full second caused a token timeout.
+_FLOOD_BYTES, _MIN_FLOOD_S, _MAX_FLOOD_S = 40_000, 0.25, 1.0
+_FLOOD_ATTEMPTS = 3  # a busy host may fail to send fast enough
+_ARP_TIMEOUT_S = 0.5
 
 
 @dataclass(frozen=True)
 class NodeTraffic(OnNode):
-    """A queueing discipline on ``node``'s card in ``network``."""
+    """Base class of faults that add a queueing discipline for the interface of ``node`` in ``network``."""
 
-    network: Annotated[Network, "that the node is plugged into"]
+    network: Annotated[Network, "a network of the node"]
     _discipline: ClassVar[str]
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        # a card and its port have one discipline each
+        # An interface and its switch port can each have only one root discipline.
         return frozenset({Claim(f"the queue of {self.node} in {self.network}")})
 
-    def _check_plugged(self, cluster: ClusterHandle) -> None:
-        plugged = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
-        if self.network not in plugged:
-            raise FaultError(f"{self.node} is not plugged into {self.network!r}; it is into {', '.join(plugged)}")
+    def _check_connected(self, cluster: ClusterHandle) -> None:
+        connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
+        if self.network not in connected:
+            raise FaultError(f"{self.node} is not connected to {self.network!r}; its networks are {', '.join(connected)}")
 
     def _is_shaped(self, cluster: ClusterHandle) -> bool:
-        """Whether the discipline is on the switch's port."""
+        """Return whether the discipline is on the switch port."""
         return cluster.fabric.is_shaped(self.node, self.network, self._discipline)
 
 
 @fault
 @dataclass(frozen=True)
 class RateLimit(NodeTraffic):
-    """``node`` receives at most ``kbit`` kbit/s in ``network``; what is more waits, and is then dropped."""
+    """Limits the traffic that ``node`` receives in ``network`` to ``kbit`` kbit/s. Excess packets are queued, and then
+    dropped.
+    """
 
     kbit: Annotated[float, Number(10, 20000, "kbit/s", above=True)] = 1000.0
     name: ClassVar[str] = "rate-limit"
@@ -75,7 +77,7 @@ class RateLimit(NodeTraffic):
         return packet_impacts.rate_limited(topology, self.network, self.node, self.kbit)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._check_plugged(cluster)
+        self._check_connected(cluster)
         cluster.fabric.shape(self.node, self.network, Shaping(rate=self.kbit))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -88,17 +90,17 @@ class RateLimit(NodeTraffic):
 
     @property
     def _rate(self) -> float:
-        """In bytes/s."""
+        """The limit in bytes per second."""
         return self.kbit * 1000 / 8
 
     @property
     def _flood_s(self) -> float:
-        return min(_FLOOD, max(_FLOOD_LEAST, _FLOOD_BYTES / self._rate))
+        return min(_MAX_FLOOD_S, max(_MIN_FLOOD_S, _FLOOD_BYTES / self._rate))
 
     def _flood(self, cluster: ClusterHandle) -> tuple[int, int]:
-        """The bytes that were sent within ``_flood_s``, twice as many as may pass, and those that passed."""
+        """Send at twice the limit for ``_flood_s`` seconds, and return the bytes sent and the bytes that passed."""
         rate = 2 * self._rate + 10_000
-        for _ in range(_FLOODS):
+        for _ in range(_FLOOD_ATTEMPTS):
             sent, passed = cluster.fabric.flood(self.node, self.network, rate, self._flood_s,
                                                 size=min(1000, int(self._rate / 4)))
             if sent >= 1.5 * self._rate * self._flood_s:
@@ -115,14 +117,15 @@ class RateLimit(NodeTraffic):
         return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
 
 
-#: Kinds of packets. Port numbers as registered with IANA or by default, unless the stack has another.
+#: Packet filters by protocol, with the IANA or default ports. A stack may override its own port.
 KINDS = {
     "totem": Packets("udp", ((5404, 5408),)),
     "arp": Packets("arp"),
     "iscsi": Packets("tcp", ((3260, 3260),)),
     "nfs": Packets("tcp", ((2049, 2049),)),
     "ipmi": Packets("udp", ((623, 623),)),
-    "http": Packets("tcp", ((80, 80),), sender=True),  # the answers: our clients are no machines
+    # match the replies, because the harness's clients are not machines
+    "http": Packets("tcp", ((80, 80),), sender=True),
     "drbd": Packets("tcp", ((7788, 7799),)),
     "vrrp": Packets("vrrp"),
     "heartbeat": Packets("udp", ((694, 694),)),
@@ -132,10 +135,12 @@ KINDS = {
 @fault
 @dataclass(frozen=True)
 class PacketKindDrop(PacketDrop):
-    """``percent`` of the packets of one ``kind`` that machines send into ``network`` are dropped; no others."""
+    """Drops ``percent`` of the packets of one protocol (``kind``) that machines send into ``network``. Other packets
+    pass.
+    """
 
-    percent: Annotated[float, Percent(), "of the packets"] = 100.0
-    kind: Annotated[str, Choice(tuple(KINDS))] = "totem"
+    percent: Annotated[float, Percent(), "share of the packets"] = 100.0
+    kind: Annotated[str, Choice(tuple(KINDS)), "the protocol"] = "totem"
     name: ClassVar[str] = "packet-kind-drop"
     samples: ClassVar[tuple[str, ...]] = (
         "network={heartbeat-net} kind=totem percent=1",
@@ -160,25 +165,25 @@ class PacketKindDrop(PacketDrop):
     def costs(self, topology: Topology) -> Impact:
         return packet_impacts.traffic_lost(topology, self.network, self.kind, self.percent)
 
-    def _match(self, topology: Topology) -> Packets:
+    def _packet_filter(self, topology: Topology) -> Packets:
         stack = topology.stack
         if self.kind == stack.packets and stack.packets_port is not None:
             return replace(KINDS[self.kind], ports=((stack.packets_port, stack.packets_port),))
         return KINDS[self.kind]
 
     def inject(self, cluster: ClusterHandle) -> None:
-        why = missing_capabilities_reason(cluster.topology, [f"packets {self.kind}"])
-        if why:
-            raise FaultError(why)
+        reason = missing_capabilities_reason(cluster.topology, [f"packets {self.kind}"])
+        if reason:
+            raise FaultError(reason)
         super().inject(cluster)
 
     @property
-    def _enough(self) -> int:
-        # where all is dropped the senders soon fall silent
-        return 5 if self.percent == 100 else super()._enough
+    def _min_packets(self) -> int:
+        # Senders soon give up if all their packets are dropped.
+        return 5 if self.percent == 100 else super()._min_packets
 
     def _make_traffic(self, cluster: ClusterHandle) -> None:
-        """Pings are of none of the kinds."""
+        """Do nothing, because pings match none of the protocols."""
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if self.kind == "arp":
@@ -186,25 +191,26 @@ class PacketKindDrop(PacketDrop):
         return super().confirm(cluster, since_ns)
 
     def _provoke_arp(self, cluster: ClusterHandle) -> None:
-        # neighbours that know each other ask seldom: asked by us, they answer
+        # Nodes with a warm ARP cache rarely send ARP, so make them answer our requests.
         for node in cluster.topology.nodes:
             if self.network in cluster.topology.networks_of(node):
                 try:
-                    heard = cluster.fabric.answers_arp(node, self.network, _ARP_WITHIN)
+                    has_answered = cluster.fabric.answers_arp(node, self.network, _ARP_TIMEOUT_S)
                 except FencelineError as error:
                     raise FaultError(f"not confirmed: {error.message}") from error
-                if heard and self.percent == 100:
+                if has_answered and self.percent == 100:
                     raise FaultError(f"not confirmed: {node} still answers ARP on {self.network}")
 
 
 @fault
 @dataclass(frozen=True)
 class PacketSizeDrop(BridgeRule, OnCluster):
-    """Packets of more than ``size`` bytes that machines send into ``network`` are lost without a word, and smaller ones
-    are not: a hole in the path's MTU."""
+    """Silently drops the packets larger than ``size`` bytes that machines send into ``network``, like a path MTU black
+    hole.
+    """
 
     network: Network
-    size: Annotated[int, Count(600, 1400, "bytes"), "with the IP header (a path of Ethernet takes 1500)"] = 1000
+    size: Annotated[int, Count(600, 1400, "bytes"), "largest packet that passes, including the IP header (Ethernet allows 1500)"] = 1000
     name: ClassVar[str] = "packet-size-drop"
     samples: ClassVar[tuple[str, ...]] = (
         "network={heartbeat-net} size=1000",
@@ -224,27 +230,27 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         cluster.fabric.drop_packets(self._table, [Drop(Packets(above=self.size), cards)])
 
     def _pings(self, cluster: ClusterHandle) -> tuple[str, int, int]:
-        """Who was asked by whom, and how many small and big packets came back."""
+        """Send small and large pings. Return a description, and the number of replies to each size."""
         running = running_in(cluster, self.network)
         if len(running) < 2:
-            raise FaultError(f"not confirmed: nobody else runs on {self.network} that could be asked")
-        asks, asked = running[:2]
-        came = []
-        # ICMP's and IP's headers are 28 bytes; not to be cut in pieces
+            raise FaultError(f"not confirmed: no other machine is running on {self.network} to ping")
+        source, destination = running[:2]
+        replies = []
+        # The ICMP and IP headers take 28 bytes. "-M do" forbids fragmentation.
         for size in (56, self.size - 28 + 72):
-            command = [*ping_command(str(address(cluster.topology, asked, self.network)), 5, 0.2), "-M", "do", "-s",
+            command = [*ping_command(str(address(cluster.topology, destination, self.network)), 5, 0.2), "-M", "do", "-s",
                        str(size)]
             try:
-                came.append(parse_ping(cluster.session(asks).run(command, within=30, check=False).out).received)
+                replies.append(parse_ping(cluster.session(source).run(command, within=30, check=False).out).received)
             except ValueError as error:
                 raise FaultError(f"not confirmed: {error}") from error
-        return f"{asks} pinged {asked}", *came
+        return f"{source} pinged {destination}", *replies
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        who, small, big = self._pings(cluster)
+        description, small, big = self._pings(cluster)
         if not small or big:
-            raise FaultError(f"not confirmed: {who}: of 5 small packets {small} came back, of 5 big ones {big}")
-        return {"pings": who, "small": f"{small} of 5", "big": f"{big} of 5"}
+            raise FaultError(f"not confirmed: {description}: of 5 small packets {small} came back, of 5 big ones {big}")
+        return {"pings": description, "small": f"{small} of 5", "big": f"{big} of 5"}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):
@@ -252,11 +258,10 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         return {"rule": "gone"}
 
     def costs(self, topology: Topology) -> Impact:
-        # Corosync's members whose big packets are lost form no membership, and nobody reads or writes a disk behind the
-        # hole; the questions and answers of clients and fencing devices are small, and so is all that others say, but
-        # for who reads and writes files by NFS
-        big = ("heartbeat", "storage") if topology.stack.on_corosync else ("storage",)
-        if self.network not in topology.networks or topology.networks[self.network].role not in big:
+        # Corosync cannot form a membership without large packets, and disks cannot be read or written. All other
+        # traffic, including that of clients and fence devices, uses small packets. The exception is NFS clients.
+        affected_roles = ("heartbeat", "storage") if topology.stack.on_corosync else ("storage",)
+        if self.network not in topology.networks or topology.networks[self.network].role not in affected_roles:
             return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.client
                                           and self.network in topology.networks_with("service")))
         return common_impacts.links_lost(topology, common_impacts.links_of(topology, self.network))

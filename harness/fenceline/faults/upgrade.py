@@ -1,4 +1,4 @@
-"""Upgrades: a node gets another system while the others go on."""
+"""Upgrades of one node while the others keep running."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from fenceline.faults.node import wait_for_boot
 from fenceline.faults.parameters import Text
 from fenceline.faults.restart import Shutdown
 from fenceline.faults.step_text import StepText
-from fenceline.faults.software import start, wait_joined
+from fenceline.faults.cluster_software import start_software, wait_joined
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 
@@ -22,43 +22,44 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Upgrades", "outside: the machine's system disk is replaced", "the machine is switched on; it stays upgraded")
+FAMILY = ("Upgrades", "by replacing the system disk, or with dpkg inside the guest", "the machine and its cluster software are started; the upgrade is not undone")
 
-_INSTALLED = 180.0  # s until dpkg is done: its scripts wait for services that move away
+_INSTALL_TIMEOUT_S = 180.0  # package scripts wait for services to move away
 
 
 @fault
 @dataclass(frozen=True)
 class Upgrade(Shutdown):
-    """``node`` is shut down cleanly, gets the system that the topology names under ``upgrade``, and joins again. Its
-    name, addresses, keys and data disks stay."""
+    """Shuts ``node`` down cleanly, replaces its system with the one under ``upgrade`` in the topology, and lets it
+    rejoin. It keeps its name, addresses, keys and data disks.
+    """
 
     name: ClassVar[str] = "upgrade"
     says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is upgraded"),)
     needs: ClassVar[tuple[str, ...]] = ("upgrade",)
-    # never drawn: who has been upgraded once can't be again, and no healing undoes it
+    # Excluded from chaos: a node can be upgraded only once, and healing does not undo it.
     drawn: ClassVar[tuple[str, ...]] = ()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        off = super().confirm(cluster, since_ns)
-        promised = cluster.upgrade(self.node)
+        shutdown_evidence = super().confirm(cluster, since_ns)
+        expected_versions = cluster.upgrade(self.node)
         cluster.power_on(self.node)
-        booted = wait_for_boot(cluster, self.node, since_ns)
+        boot_s = wait_for_boot(cluster, self.node, since_ns)
         session = cluster.session(self.node)
         session.wait(cluster.boot_deadline)
-        told = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
-        runs = dict(line.partition("=")[::2] for line in told[:-1]) | {"kernel": told[-1]}
-        wrong = [f"{name} {runs.get(name, 'not there')}" for name, version in promised.items()
-                 if name not in ("image", "user-mode-linux") and runs.get(name) != version]
-        if wrong:
-            raise FaultError(f"not confirmed: {self.node} has not what it was upgraded to: {', '.join(wrong)}")
-        return {**off, "agent_started_after_s": round(booted, 3), "runs": promised,
+        lines = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
+        versions = dict(line.partition("=")[::2] for line in lines[:-1]) | {"kernel": lines[-1]}
+        mismatches = [f"{name} {versions.get(name, 'not installed')}" for name, version in expected_versions.items()
+                 if name not in ("image", "user-mode-linux") and versions.get(name) != version]
+        if mismatches:
+            raise FaultError(f"not confirmed: {self.node} does not run the upgraded versions: {', '.join(mismatches)}")
+        return {**shutdown_evidence, "agent_started_after_s": round(boot_s, 3), "runs": expected_versions,
                 "joined_after_s": wait_joined(cluster, (self.node,))}
 
 
-#: Packs what is installed of the package $1 anew, under a higher version, and installs that as `apt-get upgrade` would:
-#: by dpkg, with the package's own scripts, and the files that somebody edited stay.
-_IN_PLACE = r"""
+#: Repacks the installed package $1 with a higher version, and installs it as `apt-get upgrade` would: dpkg runs the
+#: package's scripts and keeps edited configuration files.
+_REINSTALL_SCRIPT = r"""
 set -e
 export DEBIAN_FRONTEND=noninteractive
 new=$(mktemp -d)
@@ -84,16 +85,17 @@ dpkg -i --force-confold "$new.deb"
 @fault
 @dataclass(frozen=True)
 class PackageUpgrade(OnNode):
-    """``package`` is upgraded on ``node`` while that serves, as by somebody who did not take it out first, or by night
-    and unattended. What is installed is the version that is there, packed anew: it is the package's own scripts that
-    matter, which may stop and start the cluster software."""
+    """Upgrades ``package`` on ``node`` while the node is in service, like an unattended upgrade. The installed version
+    is repacked and reinstalled, so only the package's scripts have an effect: they may stop and start the cluster
+    software.
+    """
 
-    package: Annotated[str, Text("a Debian package that is installed there")] = "corosync"
+    package: Annotated[str, Text("an installed Debian package")] = "corosync"
     name: ClassVar[str] = "package-upgrade"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} package=corosync ?daemon corosync", "node={active} package=resource-agents")
     says: ClassVar[tuple[StepText, ...]] = (StepText("the package <package> is upgraded on <node>, which goes on meanwhile"),)
-    # never drawn: it stays upgraded, and the next episode would begin on nodes that are not alike
+    # Excluded from chaos: the upgrade is permanent, so the next episode would start with nodes that differ.
     drawn: ClassVar[tuple[str, ...]] = ()
 
     def costs(self, topology: Topology) -> Impact:
@@ -109,16 +111,16 @@ class PackageUpgrade(OnNode):
     def inject(self, cluster: ClusterHandle) -> None:
         if not re.fullmatch(r"[a-z0-9][a-z0-9.+-]+", self.package):
             raise FaultError(f"{self.package!r} is not the name of a package")
-        cluster.session(self.node).run(["sh", "-s", self.package], within=_INSTALLED, text=_IN_PLACE)
+        cluster.session(self.node).run(["sh", "-s", self.package], within=_INSTALL_TIMEOUT_S, text=_REINSTALL_SCRIPT)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         version = self._version(cluster)
         if not version.startswith("ii ") or not version.endswith("+fenceline"):
-            raise FaultError(f"not confirmed: {self.package} on {self.node} is {version or 'not there'}")
+            raise FaultError(f"not confirmed: {self.package} on {self.node} is {version or 'not installed'}")
         return {"installed": version.removeprefix("ii ").strip(), "joined_after_s": wait_joined(cluster, self.targets)}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        start(cluster, self.targets)
+        start_software(cluster, self.targets)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"joined_after_s": wait_joined(cluster, self.targets)}

@@ -16,7 +16,7 @@ from typing import Any
 from fenceline.cluster.waits import try_cleanup
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
-from fenceline.faults.software import configurations
+from fenceline.faults.cluster_software import configuration_digests
 from fenceline.judge.timeline.history import History, build_history
 from fenceline.judge.liveness import slowdown
 from fenceline.judge.timeline.outages import outages
@@ -277,7 +277,7 @@ def _configuration_problems(cluster: Any) -> list[str]:
     if "configuration" not in capabilities_of(cluster.topology):
         return []
     try:
-        digests = configurations(cluster)
+        digests = configuration_digests(cluster)
     except FencelineError as error:
         return [error.message]
     if len(set(digests.values())) <= 1:

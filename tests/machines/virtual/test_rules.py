@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import make_fault
-from fenceline.faults.address import STRANGER_MAC
+from fenceline.faults.vip import FOREIGN_MAC
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets, Shaping
 from fenceline.machines.network.sockets import ArpFrames
@@ -166,10 +166,10 @@ def test_a_stranger_answers_for_an_address_until_he_leaves(fabric, cards, cluste
     wire = fabric.frames("service", ArpFrames())
     fault.inject(cluster)
     clock.sleep(0.5)
-    assert wire.read()[0][22:32] == bytes.fromhex(STRANGER_MAC.replace(":", "")) + vip.packed
+    assert wire.read()[0][22:32] == bytes.fromhex(FOREIGN_MAC.replace(":", "")) + vip.packed
     cards[0].say(body=bytes.fromhex("08060001080006040001") + cards[0].mac + cards[0].ip + bytes(6) + vip.packed)
     clock.sleep(0.5)
-    stranger = bytes.fromhex(STRANGER_MAC.replace(":", ""))
+    stranger = bytes.fromhex(FOREIGN_MAC.replace(":", ""))
     assert any(data[:6] == cards[0].mac and data[6:12] == stranger for data in cards[0].heard)
     with pytest.raises(FaultError, match="still there"):
         fault.confirm_healed(cluster)

@@ -1,4 +1,4 @@
-"""Faults of the networks, all made in the fabric: cables pulled, packets dropped."""
+"""Unplugged cables and random packet loss, injected in the fabric."""
 
 from __future__ import annotations
 
@@ -28,29 +28,29 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Network, cables and loss", "outside: rules on the switch's ports", "the rules are deleted")
+FAMILY = ("Network, cables and packet loss", "from outside, with rules on the switch ports", "the rules are deleted")
 
-_ENOUGH_PACKETS = 60
-#: For so long (s) packets are counted at most; after so long it is known whether a network has enough by itself.
-_COUNT, _LISTEN = 20.0, 2.0
-_PING_EVERY = 0.002  # s; the least that iputils allows without flooding
+_MIN_PACKETS = 60
+#: The longest time for counting packets, and the time after which extra traffic is generated if there is too little.
+_COUNT_TIMEOUT_S, _LISTEN_S = 20.0, 2.0
+_PING_INTERVAL_S = 0.002  # the shortest interval that iputils allows without flood mode
 
 
 def running_in(cluster: ClusterHandle, network: str) -> list[str]:
-    """The machines that run, and are plugged into ``network``."""
+    """Return the running machines that are connected to a network."""
     return [node for node in cluster.topology.nodes_in(network) if cluster.is_running(node)]
 
 
-def _all_networks(stage: StepContext, words: Mapping[str, Any]) -> tuple[str, ...]:
-    return tuple(stage.cluster.topology.networks_of(words["node"]))
+def _all_networks(context: StepContext, arguments: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(context.cluster.topology.networks_of(arguments["node"]))
 
 
 @fault
 @dataclass(frozen=True)
 class NetworkCut(OnNode):
-    """The cables of ``node`` in ``networks`` are pulled."""
+    """Unplugs the cables of ``node`` from ``networks``."""
 
-    networks: Annotated[Networks, "that the node is plugged into"]
+    networks: Annotated[Networks, "networks of the node"]
     name: ClassVar[str] = "network-cut"
     samples: ClassVar[tuple[str, ...]] = (
         "node={active} networks={heartbeat-net}",
@@ -84,48 +84,51 @@ class NetworkCut(OnNode):
         return frozenset(cable_claim(self.node, network) for network in self.networks)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        for network in self.known(cluster):
+        for network in self.checked_networks(cluster):
             cluster.machine(self.node).link(network).down()
 
-    def known(self, cluster: ClusterHandle) -> tuple[str, ...]:
-        """The networks that are to be cut.
+    def checked_networks(self, cluster: ClusterHandle) -> tuple[str, ...]:
+        """Return the networks to cut, after checking that the node is connected to each.
 
         Raises:
-            FaultError: the node is not plugged into one of them.
+            FaultError: If it is not.
         """
-        cluster.machine(self.node)  # or its error, which names the nodes that there are
-        plugged = cluster.topology.networks_of(self.node)
+        cluster.machine(self.node)  # raises for an unknown node, and lists the known ones
+        connected = cluster.topology.networks_of(self.node)
         for network in self.networks:
-            if network not in plugged:
-                raise FaultError(f"{self.node} is not plugged into {network!r}; it is into {', '.join(plugged)}")
+            if network not in connected:
+                raise FaultError(f"{self.node} is not connected to {network!r}; its networks are {', '.join(connected)}")
         return self.networks
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        heard = [network for network in self.networks if cluster.fabric.answers_arp(self.node, network, 0.3)]
-        if heard:
-            raise FaultError(f"not confirmed: {self.node} still answers ARP on {', '.join(heard)}")
+        answering = [network for network in self.networks if cluster.fabric.answers_arp(self.node, network, 0.3)]
+        if answering:
+            raise FaultError(f"not confirmed: {self.node} still answers ARP on {', '.join(answering)}")
         return {"arp": "no answer for 300 ms"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         self.plug_in(cluster, self)
 
     def plug_in(self, cluster: ClusterHandle, fault: Any) -> None:
-        """Plugs in what ``fault``, which this is or is part of, has cut, but for what another fault wants out."""
-        # those that there are: a name that there is not was refused, and nothing cut
-        plugged = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
+        """Plug the cables back in, except those that another fault claims. ``fault`` is this fault or the one that
+        contains it.
+        """
+        # Skip unknown names: injection refused them, so nothing was cut.
+        connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
         for network in self.networks:
-            if network in plugged and not cluster.faults.stored_data(fault, cable_claim(self.node, network)):
+            if network in connected and not cluster.faults.stored_data(fault, cable_claim(self.node, network)):
                 cluster.machine(self.node).link(network).up()
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return self.is_plugged_in(cluster, self)
+        return self.confirm_plugged_in(cluster, self)
 
-    def is_plugged_in(self, cluster: ClusterHandle, fault: Any) -> dict[str, Any]:
-        """What shows that all is plugged in that ``fault``, which this is or is part of, had cut, but for what another
-        fault wants out.
+    def confirm_plugged_in(self, cluster: ClusterHandle, fault: Any) -> dict[str, Any]:
+        """Return evidence that the cables are plugged in, except those that another fault claims.
+
+        ``fault`` is this fault or the one that contains it.
 
         Raises:
-            FaultError: it is not, or the node is not heard.
+            FaultError: If a cable is still unplugged, or the node does not answer ARP.
         """
         if self.node not in cluster.topology.nodes or not set(self.networks) <= set(
                 cluster.topology.networks_of(self.node)):
@@ -134,27 +137,28 @@ class NetworkCut(OnNode):
                     if not cluster.faults.stored_data(fault, cable_claim(self.node, network))]
         down = [network for network in networks if not cluster.machine(self.node).link(network).is_up()]
         if down:
-            raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still out")
+            raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still unplugged")
         if not cluster.is_running(self.node):
             return {"links": "up", "arp": f"{self.node} does not run"}
-        # it may be booting, after having been fenced
+        # The node may be booting after it was fenced.
         silent = [network for network in networks
                   if not cluster.fabric.answers_arp(self.node, network, cluster.boot_deadline)]
         if silent and cluster.is_running(self.node):
             raise FaultError(f"{self.node} does not answer ARP on {', '.join(silent)}")
-        left = [network for network in self.networks if network not in networks]
-        return {"links": "up", "arp": "answers", **({"left_out": left} if left else {})}
+        still_claimed = [network for network in self.networks if network not in networks]
+        return {"links": "up", "arp": "answers", **({"left_out": still_claimed} if still_claimed else {})}
 
 
 @fault
 @dataclass(frozen=True)
 class CutOneByOne:
-    """The cables of ``nodes`` in ``networks`` are pulled one after the other, ``interval`` apart; they are plugged in
-    in another order, the last one first."""
+    """Unplugs the cables of ``nodes`` from ``networks``, one node every ``interval``. Healing plugs them back in in
+    reverse order.
+    """
 
-    nodes: Annotated[Nodes, "in the order in which they are cut"]
-    networks: Annotated[Networks, "that the nodes are plugged into"]
-    interval: Annotated[float, Seconds(0.1, 60), "from one cable to the next"] = 1.0
+    nodes: Annotated[Nodes, "the nodes, in the order in which they are cut"]
+    networks: Annotated[Networks, "networks of the nodes"]
+    interval: Annotated[float, Seconds(0.1, 60), "time between two nodes"] = 1.0
     name: ClassVar[str] = "cut-one-by-one"
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("the <networks> of every node is cut, one by one, <interval> apart", nodes=all_members),
@@ -194,16 +198,16 @@ class CutOneByOne:
         self._one_by_one(cluster, self._cuts()[::-1], lambda cut: cut.plug_in(cluster, self))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return {cut.node: cut.is_plugged_in(cluster, self)["arp"] for cut in self._cuts()}
+        return {cut.node: cut.confirm_plugged_in(cluster, self)["arp"] for cut in self._cuts()}
 
 
 @fault
 @dataclass(frozen=True)
 class PacketDrop(BridgeRule, OnCluster):
-    """``percent`` of the packets that machines send into ``network`` are dropped at random."""
+    """Drops a random ``percent`` of the packets that machines send into ``network``."""
 
     network: Network
-    percent: Annotated[float, Percent(), "of the packets"]
+    percent: Annotated[float, Percent(), "share of the packets"]
     name: ClassVar[str] = "packet-drop"
     samples: ClassVar[tuple[str, ...]] = (
         "network={heartbeat-net} percent=1",
@@ -225,8 +229,8 @@ class PacketDrop(BridgeRule, OnCluster):
     def _table(self) -> str:
         return table_of(self, "drop")
 
-    def _match(self, topology: Topology) -> Packets:
-        """Which packets; all."""
+    def _packet_filter(self, topology: Topology) -> Packets:
+        """Return the filter for the packets to drop. The default matches all."""
         return Packets()
 
     def costs(self, topology: Topology) -> Impact:
@@ -237,7 +241,7 @@ class PacketDrop(BridgeRule, OnCluster):
         if self.network not in topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(topology.networks)}")
         cards = [(node, self.network) for node in topology.nodes_in(self.network)]
-        fabric.drop_packets(self._table, [Drop(self._match(topology), cards)], self.percent)
+        fabric.drop_packets(self._table, [Drop(self._packet_filter(topology), cards)], self.percent)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         total = dropped = 0
@@ -245,30 +249,30 @@ class PacketDrop(BridgeRule, OnCluster):
         def is_enough() -> bool:
             nonlocal total, dropped
             total, dropped = cluster.fabric.drop_counts(self._table)
-            return total >= self._enough
+            return total >= self._min_packets
         with contextlib.suppress(Timeout):
-            poll_until(cluster.clock, is_enough, _LISTEN, "packets")
-        if total * _COUNT / _LISTEN < self._enough:
+            poll_until(cluster.clock, is_enough, _LISTEN_S, "packets")
+        if total * _COUNT_TIMEOUT_S / _LISTEN_S < self._min_packets:
             self._make_traffic(cluster)
-        poll_until(cluster.clock, is_enough, _COUNT - _LISTEN, "packets", lambda text, took: FaultError(
-            f"not confirmed: only {total} packets on {self.network} in {_COUNT:g} s, {dropped} dropped"))
-        share = 100 * dropped / total
-        if abs(share - self.percent) > by_chance(self.percent, total) + 0.5:
-            raise FaultError(f"not confirmed: {share:.1f} % of {total} packets dropped, {self.percent:g} % wanted")
-        return {"packets": total, "dropped": dropped, "percent": round(share, 2)}
+        poll_until(cluster.clock, is_enough, _COUNT_TIMEOUT_S - _LISTEN_S, "packets", lambda text, took: FaultError(
+            f"not confirmed: only {total} packets on {self.network} in {_COUNT_TIMEOUT_S:g} s, {dropped} dropped"))
+        measured_percent = 100 * dropped / total
+        if abs(measured_percent - self.percent) > by_chance(self.percent, total) + 0.5:
+            raise FaultError(f"not confirmed: {measured_percent:.1f} % of {total} packets dropped, {self.percent:g} % wanted")
+        return {"packets": total, "dropped": dropped, "percent": round(measured_percent, 2)}
 
     @property
-    def _enough(self) -> int:
-        """So many packets tell the share, with enough drops to tell it from none."""
-        return max(_ENOUGH_PACKETS, enough(self.percent))
+    def _min_packets(self) -> int:
+        """The number of packets needed to measure the loss rate and distinguish it from zero."""
+        return max(_MIN_PACKETS, enough(self.percent))
 
     def _make_traffic(self, cluster: ClusterHandle) -> None:
-        """One machine pings another: in a management network there is hardly a packet between two monitors."""
+        """Generate traffic with ping. A management network is almost idle between two monitor operations."""
         running = running_in(cluster, self.network)
         if len(running) > 1:
-            command = ping_command(str(address(cluster.topology, running[1], self.network)), self._enough, _PING_EVERY)
-            with contextlib.suppress(MachineError):  # what there is, is counted all the same
-                cluster.session(running[0]).run(command, within=_COUNT, check=False)
+            command = ping_command(str(address(cluster.topology, running[1], self.network)), self._min_packets, _PING_INTERVAL_S)
+            with contextlib.suppress(MachineError):  # the existing traffic is still counted
+                cluster.session(running[0]).run(command, within=_COUNT_TIMEOUT_S, check=False)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):

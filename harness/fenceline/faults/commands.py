@@ -1,4 +1,4 @@
-"""What an administrator does: relocate a service, put a node into standby. Planned, but still a disturbance."""
+"""Administrative commands that disturb a cluster: move, ban, standby, maintenance, properties and manual fencing."""
 
 from __future__ import annotations
 
@@ -21,24 +21,25 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Administration", "inside: the cluster's own commands", "the opposite command")
+FAMILY = ("Administration", "with the cluster's own commands", "the opposite command is run")
 
-_LEFT = 40.0  # s until a service has left a node that it may not run on
-_SPREAD = 20.0  # s until every member has what was changed
-_CONFIRMED_BY = "/run/fenceline-confirm.pid"
-_IN_STANDBY = 40.0  # s; heartbeat says so when the peer has taken everything over, a database too
+_LEAVE_TIMEOUT_S = 40.0  # time until a service must have left a node from which it is banned
+_PROPAGATION_TIMEOUT_S = 20.0  # time until a change must have reached every member
+_CONFIRM_PID_FILE = "/run/fenceline-confirm.pid"
+# Heartbeat reports standby only after the peer has taken over everything, including a database
+_STANDBY_TIMEOUT_S = 40.0
 
 
 @fault
 @dataclass(frozen=True)
 class Move:
-    """``service`` is relocated to ``node`` by the cluster's own command."""
+    """Moves ``service`` to ``node`` with the cluster's own command."""
 
     service: Service
     node: Node
     name: ClassVar[str] = "move"
     samples: ClassVar[tuple[str, ...]] = ("service={service} node={standby}",)
-    on_serving: ClassVar[bool | None] = False  # the service is there already
+    on_serving: ClassVar[bool | None] = False  # moving a service to the node that runs it has no effect
     needs: ClassVar[tuple[str, ...]] = ("move",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("<service> is moved to <node>"),)
 
@@ -50,17 +51,17 @@ class Move:
         return Impact(disturbed=frozenset({self.service}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        # a further move takes the place of the one before, and the last one that is healed frees the service
+        # A second move replaces the first. Healing the last one removes the constraint.
         return frozenset({Claim(f"the constraints of {self.service}", shared=type(self) is Move)})
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.stack.move(self.service, self.node)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # what the cluster has been told stands in its configuration, whatever comes of it
-        # at once where it is a constraint; a stack without constraints first has to take the service over
+        # A constraint appears in the configuration immediately, whether or not the service moves. A stack without
+        # constraints reports the move only after the takeover.
         cluster.poll(lambda: cluster.stack.has_moves(self.service), 30,
-                     f"the cluster to say that {self.service} was moved", FaultError)
+                     f"the cluster to report that {self.service} was moved", FaultError)
         return {"constraint": f"{self.service} on {self.node}"}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -75,7 +76,7 @@ class Move:
 @fault
 @dataclass(frozen=True)
 class Ban(Move):
-    """``service`` is forbidden to run on ``node`` by the cluster's own command."""
+    """Bans ``service`` from ``node`` with the cluster's own command."""
 
     name: ClassVar[str] = "ban"
     samples: ClassVar[tuple[str, ...]] = ("service={service} node={active}", "service={service} node={standby}")
@@ -85,7 +86,7 @@ class Ban(Move):
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<service> is allowed to run on <node> again"),)
 
     def costs(self, topology: Topology) -> Impact:
-        return Impact(unfit_for=frozenset({(self.service, self.node)}))  # elsewhere it goes on
+        return Impact(unfit_for=frozenset({(self.service, self.node)}))  # it can still run on other nodes
 
     def inject(self, cluster: ClusterHandle) -> None:
         require_ability(cluster.stack, "ban").ban(self.service, self.node)
@@ -95,14 +96,14 @@ class Ban(Move):
 
         def is_elsewhere() -> bool:
             return cluster.stack.state().owner(self.service) != self.node
-        cluster.poll(is_elsewhere, _LEFT, f"{self.service} to leave {self.node}", FaultError)
+        cluster.poll(is_elsewhere, _LEAVE_TIMEOUT_S, f"{self.service} to leave {self.node}", FaultError)
         return {"constraint": f"{evidence['constraint']}: never", "runs_there": False}
 
 
 @fault
 @dataclass(frozen=True)
 class ConfigChange(OnCluster):
-    """Somebody changes the cluster's configuration: the property ``key`` gets another ``value``, on all nodes."""
+    """Sets the cluster property ``key`` to ``value`` on all nodes."""
 
     key: Annotated[str, Text("a property of the cluster")] = "cluster-recheck-interval"
     value: Annotated[str, Text("its new value")] = "73s"
@@ -121,22 +122,22 @@ class ConfigChange(OnCluster):
     def inject(self, cluster: ClusterHandle) -> None:
         require_ability(cluster.stack, "configuration").set_property(self.key, self.value)
 
-    def _on_members(self, cluster: ClusterHandle, wanted: str | None) -> dict[str, Any]:
-        seen: dict[str, str | None] = {}
+    def _wait_for_value(self, cluster: ClusterHandle, expected: str | None) -> dict[str, Any]:
+        values: dict[str, str | None] = {}
 
-        def is_so() -> bool:
-            seen.clear()
-            seen.update({node: cluster.stack.property(self.key, node) for node in cluster.stack.state().online()
+        def all_agree() -> bool:
+            values.clear()
+            values.update({node: cluster.stack.property(self.key, node) for node in cluster.stack.state().online()
                          if node in cluster.topology.cluster_nodes})  # a remote node has no copy
-            return bool(seen) and set(seen.values()) == {wanted}
+            return bool(values) and set(values.values()) == {expected}
         try:
-            cluster.poll(is_so, _SPREAD, f"{self.key} to be {wanted} in every member's own copy", FaultError)
+            cluster.poll(all_agree, _PROPAGATION_TIMEOUT_S, f"{self.key} to be {expected} in every member's own copy", FaultError)
         except FaultError as error:
-            raise FaultError(f"{error.message}: {seen}") from error
-        return {self.key: dict(seen)}
+            raise FaultError(f"{error.message}: {values}") from error
+        return {self.key: dict(values)}
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return self._on_members(cluster, self.value)
+        return self._wait_for_value(cluster, self.value)
 
     def _original(self, cluster: ClusterHandle) -> str | None:
         return cluster.stack.original_property(self.key)
@@ -149,13 +150,13 @@ class ConfigChange(OnCluster):
             cluster.stack.set_property(self.key, original)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return self._on_members(cluster, self._original(cluster))
+        return self._wait_for_value(cluster, self._original(cluster))
 
 
 @fault
 @dataclass(frozen=True)
 class Standby(OnNode):
-    """``node`` is put into standby: it stays a member and runs nothing."""
+    """Puts ``node`` into standby. It remains a member, but runs no resources."""
 
     name: ClassVar[str] = "standby"
     samples: ClassVar[tuple[str, ...]] = ("node={active}", "node={standby}")
@@ -173,24 +174,24 @@ class Standby(OnNode):
         cluster.stack.standby(self.node, on=True)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return self._is(cluster, True)
+        return self._wait_for_standby(cluster, True)
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.stack.standby(self.node, on=False)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return self._is(cluster, False)
+        return self._wait_for_standby(cluster, False)
 
-    def _is(self, cluster: ClusterHandle, wanted: bool) -> dict[str, Any]:
+    def _wait_for_standby(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
         def matches() -> bool:
-            return any(m.name == self.node and m.standby is wanted for m in cluster.stack.state().members)
-        cluster.poll(matches, _IN_STANDBY, f"{self.node} to be {'in' if wanted else 'out of'} standby", FaultError)
-        return {"standby": wanted}
+            return any(member.name == self.node and member.standby is expected for member in cluster.stack.state().members)
+        cluster.poll(matches, _STANDBY_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} standby", FaultError)
+        return {"standby": expected}
 
 
 @dataclass(frozen=True)
 class _ClusterProperty(OnCluster):
-    """A property of the whole cluster is set, and taken back."""
+    """Base class of faults that set a boolean cluster property. Healing sets the opposite value."""
 
     property_name: ClassVar[str]
     value: ClassVar[str]
@@ -208,25 +209,25 @@ class _ClusterProperty(OnCluster):
         cluster.stack.set_property(self.property_name, self.value)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        found = self._query(cluster)
-        if found != self.value:
-            raise FaultError(f"not confirmed: {self.property_name} is {found or 'not set'}, not {self.value}")
-        return {self.property_name: found}
+        current = self._query(cluster)
+        if current != self.value:
+            raise FaultError(f"not confirmed: {self.property_name} is {current or 'not set'}, not {self.value}")
+        return {self.property_name: current}
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.stack.set_property(self.property_name, {"true": "false", "false": "true"}[self.value])
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        found = self._query(cluster)
-        if found == self.value:
-            raise FaultError(f"{self.property_name} is still {found}")
-        return {self.property_name: found}
+        current = self._query(cluster)
+        if current == self.value:
+            raise FaultError(f"{self.property_name} is still {current}")
+        return {self.property_name: current}
 
 
 @fault
 @dataclass(frozen=True)
 class Maintenance(_ClusterProperty):
-    """The cluster is put into maintenance mode: it leaves everything as it is, whatever happens."""
+    """Puts the cluster into maintenance mode, in which it does not start, stop or recover any resource."""
 
     name: ClassVar[str] = "maintenance"
     needs: ClassVar[tuple[str, ...]] = ("maintenance",)
@@ -236,22 +237,22 @@ class Maintenance(_ClusterProperty):
     value: ClassVar[str] = "true"
 
 
-def _services_there(stage: StepContext, words: Mapping[str, Any]) -> tuple[str, ...]:
-    """What the cluster says that it runs on the sentence's ``node`` now."""
-    state = stage.cluster.state()
-    return tuple(service for service in stage.cluster.topology.services if words["node"] in state.owners(service))
+def _services_on_node(context: StepContext, arguments: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the services that the cluster currently reports on the step's ``node``."""
+    state = context.cluster.state()
+    return tuple(service for service in context.cluster.topology.services if arguments["node"] in state.owners(service))
 
 
 @fault
 @dataclass(frozen=True)
 class NodeMaintenance(OnNode):
-    """``node`` is put into maintenance: the cluster leaves alone what runs there, and the other nodes go on as ever."""
+    """Puts ``node`` into maintenance. The cluster stops managing the resources on it; other nodes are not affected."""
 
-    services: Annotated[tuple[str, ...], NameList(SERVICE, min_length=0), "that run there (*: that may)"] = ("*",)
+    services: Annotated[tuple[str, ...], NameList(SERVICE, min_length=0), "the services that run on the node (* for all that can)"] = ("*",)
     name: ClassVar[str] = "node-maintenance"
     samples: ClassVar[tuple[str, ...]] = ("node={active} services=*",)
     needs: ClassVar[tuple[str, ...]] = ("node maintenance",)
-    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is put into maintenance", services=_services_there),)
+    says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is put into maintenance", services=_services_on_node),)
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is taken out of maintenance"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -265,35 +266,35 @@ class NodeMaintenance(OnNode):
         stack.node_maintenance(self.node, on=True)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return self._is(cluster, True)
+        return self._wait_for_maintenance(cluster, True)
 
     def heal(self, cluster: ClusterHandle) -> None:
         if isinstance(cluster.stack, MaintainsNodes):
             cluster.stack.node_maintenance(self.node, on=False)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return self._is(cluster, False)
+        return self._wait_for_maintenance(cluster, False)
 
-    def _is(self, cluster: ClusterHandle, wanted: bool) -> dict[str, Any]:
+    def _wait_for_maintenance(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
         def matches() -> bool:
-            return any(m.name == self.node and m.maintenance is wanted for m in cluster.stack.state().members)
-        cluster.poll(matches, _SPREAD, f"{self.node} to be {'in' if wanted else 'out of'} maintenance", FaultError)
-        return {"maintenance": wanted}
+            return any(member.name == self.node and member.maintenance is expected for member in cluster.stack.state().members)
+        cluster.poll(matches, _PROPAGATION_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} maintenance", FaultError)
+        return {"maintenance": expected}
 
     def costs(self, topology: Topology) -> Impact:
-        """What runs there is left alone; nothing else is to be started there."""
-        may = [name for name in topology.services if self.node in topology.preferred_nodes(name)]
-        names = may if "*" in self.services else self.services
+        """Return the impact: the node's services are unmanaged, and no others may start there."""
+        possible = [name for name in topology.services if self.node in topology.preferred_nodes(name)]
+        names = possible if "*" in self.services else self.services
         return Impact(unfit=frozenset({self.node}), unmanaged_on=frozenset((name, self.node) for name in names))
 
 
 @fault
 @dataclass(frozen=True)
 class FencingOff(_ClusterProperty):
-    """Fencing is switched off in the cluster's configuration."""
+    """Disables fencing in the cluster's configuration (``stonith-enabled=false``)."""
 
     name: ClassVar[str] = "fencing-off"
-    # never drawn: no cluster keeps one mount and one writer without fencing, and it says so itself
+    # Excluded from chaos: without fencing no cluster can guarantee a single mount and a single writer.
     drawn: ClassVar[tuple[str, ...]] = ()
     needs: ClassVar[tuple[str, ...]] = ("fencing", "fencing switch")
     says: ClassVar[tuple[StepText, ...]] = (StepText("fencing is switched off in the cluster's configuration"),)
@@ -304,37 +305,39 @@ class FencingOff(_ClusterProperty):
 @fault
 @dataclass(frozen=True)
 class ManualFencing(OneShot, OnNode):
-    """The operator tells ``by`` that ``node`` is off, which may be true: the cluster takes it for a fencing."""
+    """Tells the member ``by`` that ``node`` is off (``stonith_admin --confirm``). The cluster treats the node as
+    fenced, whether or not it is really off.
+    """
 
-    by: Annotated[Node, ", the member that is told"]
+    by: Annotated[Node, "the member that receives the confirmation"]
     name: ClassVar[str] = "manual-fencing"
-    # never drawn: a lie to the cluster by whoever may tell it: of a node that is on it breaks every promise that
-    # fencing keeps
+    # Excluded from chaos: confirming a node that is still on violates every invariant that fencing protects.
     drawn: ClassVar[tuple[str, ...]] = ()
     needs: ClassVar[tuple[str, ...]] = ("fencing by hand",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("the operator tells <by> by hand that <node> is off"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # one that is not off hears that it was fenced, and stops, or is reset
+        # A node that is still on learns that it was fenced, and then stops or resets.
         return common_impacts.may_be_fenced(topology, self.node) | Impact(said_off=frozenset({self.node}))
 
     def inject(self, cluster: ClusterHandle) -> None:
-        line = f"echo $$ > {_CONFIRMED_BY}; exec stonith_admin --confirm {shlex.quote(self.node)}"
-        cluster.stack.command(["sh", "-c", line], self.by)
+        command = f"echo $$ > {_CONFIRM_PID_FILE}; exec stonith_admin --confirm {shlex.quote(self.node)}"
+        cluster.stack.command(["sh", "-c", command], self.by)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # Pacemaker's history calls the device "a human", and the one who asked by program and process: an older
-        # confirmation, which may be the same in all else, is not this one. Its times are the node's, in whole seconds
-        client = f"stonith_admin.{cluster.session(self.by).run(['cat', _CONFIRMED_BY], within=20).out.strip()}"
+        # Pacemaker's fencing history names the device "a human" and identifies the client by program and pid. The pid
+        # distinguishes this confirmation from older ones; the timestamps cannot, because they are whole seconds on the
+        # node's clock.
+        client = f"stonith_admin.{cluster.session(self.by).run(['cat', _CONFIRM_PID_FILE], within=20).out.strip()}"
 
         def told() -> bool:
             return any(event["target"] == self.node and event["delegate"] == "a human" and event["status"] == "success"
                        and event["client"] == client for event in cluster.stack.state(self.by).fencing)
-        cluster.poll(told, 10, f"the fencing history of {self.by} to say that a human fenced {self.node}", FaultError)
+        cluster.poll(told, 10, f"the fencing history of {self.by} to show that a human fenced {self.node}", FaultError)
         return {"history": f"{self.node} fenced by a human"}
 
     def heal(self, cluster: ClusterHandle) -> None:
-        """What was said can't be taken back."""
+        """Do nothing, because a confirmation cannot be revoked."""
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {}

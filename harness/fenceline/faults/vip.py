@@ -1,4 +1,4 @@
-"""Faults of the service's address: a stranger that answers for it, and announcements that nobody hears."""
+"""Faults of a service's virtual IP address (VIP): an address conflict, and lost gratuitous ARP."""
 
 from __future__ import annotations
 
@@ -22,22 +22,22 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Network service", "outside: in the fabric", "the stranger leaves, the rules are deleted")
+FAMILY = ("Network service", "from outside, in the fabric", "the foreign host is removed, or the rules are deleted")
 
-#: Locally administered, and not one that the harness gives to a machine.
-STRANGER_MAC = "02:fe:0b:ad:ca:fe"
-_ANNOUNCE = 1.0  # s between two gratuitous ARPs of a stranger
-_LISTENS = 0.1  # s for which he waits for a question
-_HEARD_OUT = 2.5  # s for which it is listened for announcements: an owner makes three, a second apart
-_ASKED_AGAIN = 2.0  # s after which a client's host asks anew for the owner of an address (see machines/network/fabric.py)
+#: A locally administered address that the harness never gives to a machine.
+FOREIGN_MAC = "02:fe:0b:ad:ca:fe"
+_ANNOUNCE_INTERVAL_S = 1.0  # time between two gratuitous ARPs of the foreign host
+_RECEIVE_TIMEOUT_S = 0.1  # time that it waits for an ARP request in each iteration
+_GARP_WINDOW_S = 2.5  # time for counting gratuitous ARPs; an owner sends three, one second apart
+_ARP_REFRESH_S = 2.0  # time after which a client's host sends a new ARP request (see machines/fabric.py)
 
 
 @dataclass(frozen=True)
 class _AddressFault(OnCluster):
-    service: Annotated[Service, "that has an address"]
+    service: Annotated[Service, "must have a VIP"]
 
     def _vip(self, cluster: ClusterHandle) -> tuple[str, str]:
-        """The address, and its network."""
+        """Return the VIP and the name of its network."""
         settings = cluster.topology.services.get(self.service)
         if settings is None or settings.vip is None:
             raise FaultError(f"no service {self.service!r} with an address in {cluster.topology.name}")
@@ -49,57 +49,58 @@ class _AddressFault(OnCluster):
 
 @fault
 @dataclass(frozen=True)
-class VipStranger(_AddressFault):
-    """A stranger in the service network answers for the address of ``service``, and announces it every second."""
+class VipConflict(_AddressFault):
+    """Adds a foreign host to the service network that answers ARP for the VIP of ``service`` and announces it every
+    second (an address conflict).
+    """
 
     name: ClassVar[str] = "vip-stranger"
-    # never drawn: a second owner of the address is the defect itself: "single VIP owner" breaks whatever the cluster
-    # does
+    # Excluded from chaos: a second owner of the address violates "single VIP owner", whatever the cluster does.
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("a stranger answers for the VIP of <service>"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # clients ask whom they heard last: nothing that the cluster does helps them
+        # Clients use the MAC address that they heard last, and the cluster cannot change that.
         return Impact(stopped=frozenset({self.service}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
-        return frozenset({Claim(f"the stranger who wants the address of {self.service}")})
+        return frozenset({Claim(f"the foreign host with the VIP of {self.service}")})
 
     def _port(self, topology: Topology) -> str:
-        """The name of his port in the switch: one stranger a service."""
+        """Return the name of the foreign host's switch port. Each service has its own."""
         number = list(topology.services).index(self.service) if self.service in topology.services else ""
         return f"stranger{number}"
 
     def inject(self, cluster: ClusterHandle) -> None:
-        from scapy.layers.l2 import ARP, Ether  # 0.4 s to import: only when needed
+        from scapy.layers.l2 import ARP, Ether  # imported here because it takes 0.4 s
         vip, network = self._vip(cluster)
         port = cluster.fabric.plug_in(self._port(cluster.topology), network)
-        gratuitous = bytes(Ether(dst="ff:ff:ff:ff:ff:ff", src=STRANGER_MAC) / ARP(
-            op="is-at", hwsrc=STRANGER_MAC, psrc=vip, hwdst="ff:ff:ff:ff:ff:ff", pdst=vip))
+        gratuitous = bytes(Ether(dst="ff:ff:ff:ff:ff:ff", src=FOREIGN_MAC) / ARP(
+            op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst="ff:ff:ff:ff:ff:ff", pdst=vip))
         state = {"next": 0.0}
 
-        def turn() -> None:
+        def announce_and_answer() -> None:
             if cluster.clock.now() >= state["next"]:
                 port.send(gratuitous)
-                state["next"] = cluster.clock.now() + _ANNOUNCE
-            heard = port.receive(_LISTENS)
-            if heard is None:
+                state["next"] = cluster.clock.now() + _ANNOUNCE_INTERVAL_S
+            frame = port.receive(_RECEIVE_TIMEOUT_S)
+            if frame is None:
                 return
-            asked = Ether(heard)
-            if ARP in asked and asked[ARP].op == 1 and asked[ARP].pdst == vip and asked.src != STRANGER_MAC:
-                port.send(bytes(Ether(dst=asked.src, src=STRANGER_MAC) / ARP(
-                    op="is-at", hwsrc=STRANGER_MAC, psrc=vip, hwdst=asked.src, pdst=asked[ARP].psrc)))
+            request = Ether(frame)
+            if ARP in request and request[ARP].op == 1 and request[ARP].pdst == vip and request.src != FOREIGN_MAC:
+                port.send(bytes(Ether(dst=request.src, src=FOREIGN_MAC) / ARP(
+                    op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst=request.src, pdst=request[ARP].psrc)))
 
-        start_worker(cluster, self, turn, 0.0)
+        start_worker(cluster, self, announce_and_answer, 0.0)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         vip, _ = self._vip(cluster)
 
         def is_claim(event: Any) -> bool:
-            return event.kind == "arp" and event.data.get("ip") == vip and event.data.get("mac") == STRANGER_MAC
-        waited = wait_for_event(cluster, is_claim, 5, f"a stranger's claim to {vip} on the wire", since_ns)
-        return {"mac": STRANGER_MAC, "claimed_after_s": round(waited, 3)}
+            return event.kind == "arp" and event.data.get("ip") == vip and event.data.get("mac") == FOREIGN_MAC
+        waited = wait_for_event(cluster, is_claim, 5, f"a foreign host to claim {vip} by ARP", since_ns)
+        return {"mac": FOREIGN_MAC, "claimed_after_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         try:
@@ -109,7 +110,7 @@ class VipStranger(_AddressFault):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if worker_of(cluster, self) is not None or cluster.fabric.is_plugged(self._port(cluster.topology)):
-            raise FaultError("the stranger is still there")
+            raise FaultError("the foreign host is still connected")
         return {"stranger": "gone"}
 
 
@@ -120,10 +121,12 @@ def _announcements(vip: str) -> Packets:
 @fault
 @dataclass(frozen=True)
 class GratuitousArpDrop(BridgeRule, _AddressFault):
-    """Nobody hears a machine announce that it has the address of ``service`` now; other ARP passes."""
+    """Drops gratuitous ARP for the VIP of ``service``, so that a new owner cannot announce the address. Other ARP
+    packets pass.
+    """
 
     name: ClassVar[str] = "garp-drop"
-    # never drawn: with it no new owner can announce itself, and that it does is a promise
+    # Excluded from chaos: it always violates the invariant "new owner announces itself".
     drawn: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     says: ClassVar[tuple[StepText, ...]] = (StepText("nobody hears who announces the VIP of <service>"),)
@@ -133,8 +136,8 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
         return f"fl_garp_{self.service.replace('-', '_')}"
 
     def costs(self, topology: Topology) -> Impact:
-        # clients find the new owner when they ask again, as they do for who does not answer
-        return Impact(slower_s=_ASKED_AGAIN)
+        # Clients find the new owner with their next ARP request, which they send when the old one stops answering.
+        return Impact(slower_s=_ARP_REFRESH_S)
 
     def inject(self, cluster: ClusterHandle) -> None:
         vip, network = self._vip(cluster)
@@ -147,14 +150,14 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
         fabric, owner = cluster.fabric, cluster.services.owner(self.service)
 
         def announce() -> None:
-            # its owner is made to announce it, as it does when it takes it over
+            # Make the owner announce the address, as it does after a takeover.
             cluster.session(owner).run(f"arping -q -A -c 3 -w 2 -I {device(cluster.topology, owner, network)} {vip} "
                                        "</dev/null >/dev/null 2>&1 &", within=10)
         others = [node for node in cluster.topology.nodes
                   if node != owner and network in cluster.topology.networks_of(node)]
         watches = [Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_announcements(vip))
                    for node in others]
-        heard = sum(fabric.count_frames(watches, _HEARD_OUT, announce))
+        heard = sum(fabric.count_frames(watches, _GARP_WINDOW_S, announce))
         _, dropped = fabric.drop_counts(self._table)
         if heard or not dropped:
             raise FaultError(f"not confirmed: {dropped} announcements of {vip} dropped, {heard} heard")

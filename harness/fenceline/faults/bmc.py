@@ -1,4 +1,8 @@
-"""Faults of the fencing devices themselves: what no other tool injects. All from outside the guests."""
+"""Faults of IPMI fence devices, injected in the virtual BMC.
+
+Several are confirmed with the "chassis identify" command. It lights the machine's identification lamp, which shows
+harmlessly whether, when and on which machine the BMC acts.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +26,14 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Fencing", "outside: in the virtual BMC", "the BMC behaves again; a node that was shot is switched on")
+FAMILY = ("Fencing", "from outside, in the virtual BMC", "the BMC works normally again, and a node that it left off is switched on")
 
-_LAMP = 1.0  # s within which the lamp lights up once the device has answered
+_LAMP_TIMEOUT_S = 1.0  # time from the BMC's answer until the lamp must be on
 
 
 @dataclass(frozen=True)
 class _DeviceFault(OnNode):
-    """A BMC that misbehaves until it is healed. One at a time: a device has one mode."""
+    """Base class of faults that put a BMC into a faulty mode. A BMC has one mode at a time."""
 
     hits: ClassVar[str] = "fencing device"
     heal_says: ClassVar[tuple[StepText, ...]] = (StepText("the fencing device of <node> works again"),)
@@ -40,40 +44,40 @@ class _DeviceFault(OnNode):
 
     @property
     def mode(self) -> BmcMode:
-        """How the device behaves meanwhile."""
+        """The BMC's mode while the fault is active."""
         raise NotImplementedError
 
     def inject(self, cluster: ClusterHandle) -> None:
-        now = cluster.bmcs.mode(self.node) if self.node in cluster.topology.service_nodes else None
-        if now is None:
+        current_mode = cluster.bmcs.mode(self.node) if self.node in cluster.topology.service_nodes else None
+        if current_mode is None:
             raise FaultError(f"{self.node} has no fencing device; {', '.join(cluster.topology.service_nodes)} have")
-        if now != BmcMode.NORMAL:
-            raise FaultError(f"the fencing device of {self.node} has a fault already: {now.kind}; heal that first")
+        if current_mode != BmcMode.NORMAL:
+            raise FaultError(f"the fencing device of {self.node} has a fault already: {current_mode.kind}; heal that first")
         cluster.bmcs.set_mode(self.node, self.mode)
 
     def heal(self, cluster: ClusterHandle) -> None:
-        # not another fault's mode: ours may have been refused because of it
+        # Leave another fault's mode alone: this fault may have been refused because of it.
         if cluster.bmcs.mode(self.node) == self.mode:
             cluster.bmcs.set_mode(self.node, BmcMode.NORMAL)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        answer, lit = _identify(cluster, self.node)
+        answer, lit_node = _identify(cluster, self.node)
         if not answer.ok:
             raise FaultError(f"the BMC of {self.node} does not answer ipmitool: {answer.text}")
-        if lit != self.node:
-            raise FaultError(f"the BMC of {self.node} is not wired to it: it lights the lamp of {lit or 'nobody'}")
-        return {"ipmitool": "answers", "lamp": lit, "answered_s": round(answer.seconds, 3)}
+        if lit_node != self.node:
+            raise FaultError(f"the BMC of {self.node} is not wired to it: it lights the lamp of {lit_node or 'no machine'}")
+        return {"ipmitool": "answers", "lamp": lit_node, "answered_s": round(answer.seconds, 3)}
 
 
 def _identify(cluster: ClusterHandle, node: str) -> tuple[IpmiAnswer, str | None]:
-    """Tells the BMC of ``node`` to light its machine's lamp; returns its answer, and whose lamp lit up."""
-    since = cluster.clock.now_ns()
+    """Send "identify" to a node's BMC. Return its answer, and the machine whose lamp lit up, if any."""
+    start_ns = cluster.clock.now_ns()
     answer = ask_bmc(cluster, node, "identify")
     if not answer.ok:
         return answer, None
     try:
-        event, _ = cluster.log.wait_for(lambda event: event.kind == "bmc.lamp" and event.data["by"] == node, _LAMP,
-                                        f"the lamp that the BMC of {node} lights", since)
+        event, _ = cluster.log.wait_for(lambda event: event.kind == "bmc.lamp" and event.data["by"] == node, _LAMP_TIMEOUT_S,
+                                        f"the lamp that the BMC of {node} lights", start_ns)
     except Timeout:
         return answer, None
     return answer, event.node
@@ -82,7 +86,7 @@ def _identify(cluster: ClusterHandle, node: str) -> tuple[IpmiAnswer, str | None
 @fault
 @dataclass(frozen=True)
 class FenceDeviceDead(_DeviceFault):
-    """The BMC of ``node`` answers nothing."""
+    """Makes the BMC of ``node`` stop answering."""
 
     name: ClassVar[str] = "fence-device-dead"
     says: ClassVar[tuple[StepText, ...]] = (
@@ -103,9 +107,9 @@ class FenceDeviceDead(_DeviceFault):
 @fault
 @dataclass(frozen=True)
 class FenceDeviceSlow(_DeviceFault):
-    """The BMC of ``node`` does each command ``seconds`` late, and answers only then."""
+    """Makes the BMC of ``node`` execute and answer each command ``seconds`` late."""
 
-    seconds: Annotated[float, Seconds(0.1, 120), "by which each command is late"] = 10.0
+    seconds: Annotated[float, Seconds(0.1, 120), "delay of each command"] = 10.0
     name: ClassVar[str] = "fence-device-slow"
     samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=2", "node={active} seconds=10")
     says: ClassVar[tuple[StepText, ...]] = (
@@ -131,7 +135,7 @@ class FenceDeviceSlow(_DeviceFault):
 @fault
 @dataclass(frozen=True)
 class FenceDevicePassword(_DeviceFault):
-    """The BMC of ``node`` refuses the password that the cluster has for it."""
+    """Makes the BMC of ``node`` reject the password that the cluster uses."""
 
     name: ClassVar[str] = "fence-device-password"
     says: ClassVar[tuple[StepText, ...]] = (
@@ -145,7 +149,7 @@ class FenceDevicePassword(_DeviceFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer = ask_bmc(cluster, self.node, "power", "status")
-        # a device that is silent refuses nobody: only a live one gets as far as RAKP 2
+        # Distinguish a rejection from silence: only a live BMC gets as far as RAKP message 2.
         if answer.ok or "HMAC" not in answer.text:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not refuse the password: {answer.text}")
         return {"ipmitool": answer.text}
@@ -154,10 +158,12 @@ class FenceDevicePassword(_DeviceFault):
 @fault
 @dataclass(frozen=True)
 class FenceDeviceLies(_DeviceFault):
-    """The BMC of ``node`` says that it did what it was told, and that the power is as it was told; it does nothing."""
+    """Makes the BMC of ``node`` report success for every command, and the requested power state, without doing
+    anything.
+    """
 
     name: ClassVar[str] = "fence-device-lies"
-    # never drawn: every takeover trusts in it: two mounts are what it makes
+    # Excluded from chaos: every takeover trusts the fence device, so this fault causes double mounts.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (
         StepText('the fencing device of <node> begins to answer "off" without cutting power',
@@ -166,27 +172,27 @@ class FenceDeviceLies(_DeviceFault):
     mode: ClassVar[BmcMode] = BmcMode.LIES
 
     def costs(self, topology: Topology) -> Impact:
-        # the cluster is told that all is well, and has no reason not to go on: what this takes away is safety
+        # The cluster believes that fencing succeeded and carries on. The fault affects safety, not availability.
         return Impact()
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # not by an "off": that would be a lie told to the cluster's judge by us
-        answer, lit = _identify(cluster, self.node)
+        # Do not test with "off": the judge would take the harness's own command for a fencing action.
+        answer, lit_node = _identify(cluster, self.node)
         if not answer.ok:
-            raise FaultError(f"not confirmed: the BMC of {self.node} does not even answer: {answer.text}")
-        if lit is not None:
-            raise FaultError(f"not confirmed: the BMC of {self.node} did what it was told, on {lit}")
-        return {"ipmitool": answer.text, "lamp": f"dark for {_LAMP:g} s"}
+            raise FaultError(f"not confirmed: the BMC of {self.node} does not answer: {answer.text}")
+        if lit_node is not None:
+            raise FaultError(f"not confirmed: the BMC of {self.node} executed the command, on {lit_node}")
+        return {"ipmitool": answer.text, "lamp": f"dark for {_LAMP_TIMEOUT_S:g} s"}
 
 
 @fault
 @dataclass(frozen=True)
 class FenceDeviceEarly(_DeviceFault):
-    """The BMC of ``node`` says at once that it did what it was told, and does it ``seconds`` later."""
+    """Makes the BMC of ``node`` report success immediately, but execute each command ``seconds`` later."""
 
-    seconds: Annotated[float, Seconds(1, 120), "by which each answer comes before the deed"] = 10.0
+    seconds: Annotated[float, Seconds(1, 120), "time between the answer and the action"] = 10.0
     name: ClassVar[str] = "fence-device-early"
-    # never drawn: as with one that lies: until the deed, whoever trusted in it has a second writer
+    # Excluded from chaos: until the power is really cut, a node that takes over is a second writer.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (
         StepText('the fencing device of <node> begins to answer "off" <seconds> before it cuts the power',
@@ -198,49 +204,49 @@ class FenceDeviceEarly(_DeviceFault):
         return BmcMode.EARLY(self.seconds)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        begun = cluster.clock.now_ns()
+        start_ns = cluster.clock.now_ns()
         answer = ask_bmc(cluster, self.node, "identify")
         if not answer.ok:
-            raise FaultError(f"not confirmed: the BMC of {self.node} does not even answer: {answer.text}")
-        # the lamp is a deed as the power cut is, and harms nobody; it is waited for from the answer on
+            raise FaultError(f"not confirmed: the BMC of {self.node} does not answer: {answer.text}")
+        # The lamp is delayed like a power cut. The wait starts at the answer.
         waited = wait_for_event(cluster, lambda event: event.kind == "bmc.lamp" and event.data["by"] == self.node,
-                          self.seconds + _LAMP, f"the lamp that the BMC of {self.node} lights", begun)
+                          self.seconds + _LAMP_TIMEOUT_S, f"the lamp that the BMC of {self.node} lights", start_ns)
         if waited < self.seconds / 2:
-            raise FaultError(f"not confirmed: the BMC of {self.node} answered {waited:.2f} s before the deed, not "
-                             f"{self.seconds:g} s")
+            raise FaultError(f"not confirmed: the BMC of {self.node} answered {waited:.2f} s before it acted, not {self.seconds:g} s")
         return {"ipmitool": answer.text, "answered_s": round(answer.seconds, 3), "lamp_after_s": round(waited, 3)}
 
     def costs(self, topology: Topology) -> Impact:
-        """Nothing: what is taken over too early is the promise that it breaks."""
+        """Return no impact: a premature takeover is a violation, and must not be exempt."""
         return Impact()
 
 
 @dataclass(frozen=True)
-class _Behaves(_DeviceFault):
-    """A BMC whose behaviour shows only when it is to cut the power; until then it tells which it is of."""
+class _LatentDeviceFault(_DeviceFault):
+    """Base class of modes that only take effect on a power cut. They are confirmed by the mode that the BMC logs."""
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        begun = cluster.clock.now_ns()
-        answer, lit = _identify(cluster, self.node)
-        if not answer.ok or lit != self.node:
-            raise FaultError(f"not confirmed: the BMC of {self.node} does not do what it is told: {answer.text}")
-        said = [event.data.get("mode", BmcMode.NORMAL.kind) for event in cluster.log.events()
-                if event.kind == "bmc.done" and event.node == self.node and event.t_ns >= begun]
-        if set(said) != {self.mode.kind}:
-            raise FaultError(f"not confirmed: the BMC of {self.node} behaves as {', '.join(said) or 'nothing'}, not as "
+        start_ns = cluster.clock.now_ns()
+        answer, lit_node = _identify(cluster, self.node)
+        if not answer.ok or lit_node != self.node:
+            raise FaultError(f"not confirmed: the BMC of {self.node} does not execute commands: {answer.text}")
+        modes = [event.data.get("mode", BmcMode.NORMAL.kind) for event in cluster.log.events()
+                if event.kind == "bmc.done" and event.node == self.node and event.t_ns >= start_ns]
+        if set(modes) != {self.mode.kind}:
+            raise FaultError(f"not confirmed: the BMC of {self.node} behaves as {', '.join(modes) or 'nothing'}, not as "
                              f"{self.mode.kind}")
-        return {"ipmitool": answer.text, "lamp": lit, "behaves": self.mode.kind}
+        return {"ipmitool": answer.text, "lamp": lit_node, "behaves": self.mode.kind}
 
 
 @fault
 @dataclass(frozen=True)
-class FenceDeviceGentle(_Behaves):
-    """The BMC of ``node`` presses the power button (ACPI) when it is to cut the power, and cuts it only if the node has
-    not switched itself off ``seconds`` later."""
+class FenceDeviceGentle(_LatentDeviceFault):
+    """Makes the BMC of ``node`` press the ACPI power button instead of cutting the power. It cuts the power only if the
+    node is still on after ``seconds``.
+    """
 
-    seconds: Annotated[float, Seconds(1, 600), "that the node is given to shut itself down"] = 30.0
+    seconds: Annotated[float, Seconds(1, 600), "time that the node gets to shut down"] = 30.0
     name: ClassVar[str] = "fence-device-gentle"
-    # never drawn: how a device is built, said once of a topology; nothing that begins in the middle of a night
+    # Excluded from chaos: this is a fixed property of a device, not an event.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("the fencing device of <node> begins to shut it down gently, and to cut its power after <seconds>",
@@ -257,11 +263,11 @@ class FenceDeviceGentle(_Behaves):
 
 @fault
 @dataclass(frozen=True)
-class FenceDeviceOnNodeSupply(_Behaves):
-    """The BMC of ``node`` hangs on the node's own power supply: when that fails, it answers nobody."""
+class FenceDeviceOnNodeSupply(_LatentDeviceFault):
+    """Makes the BMC of ``node`` share the node's power supply, so that it stops answering when the node loses power."""
 
     name: ClassVar[str] = "fence-device-on-node-supply"
-    # never drawn: how a device is wired, said once of a topology; by itself it does nothing until a power fails
+    # Excluded from chaos: this is a fixed property of the wiring, and has no effect until the power fails.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("the fencing device of <node> is plugged into the power supply of its node",
@@ -270,14 +276,14 @@ class FenceDeviceOnNodeSupply(_Behaves):
     mode: ClassVar[BmcMode] = BmcMode.ON_NODE_SUPPLY
 
     def costs(self, topology: Topology) -> Impact:
-        """Nothing: who builds it so must have a second way to fence, as the service is promised all the same."""
+        """Return no impact: such a cluster needs a second fencing level, and the service is still required."""
         return Impact()
 
 
 @fault
 @dataclass(frozen=True)
-class FenceDeviceLeavesOff(_Behaves):
-    """The BMC of ``node`` cuts the power and never gives it again, whatever it is told."""
+class FenceDeviceLeavesOff(_LatentDeviceFault):
+    """Makes the BMC of ``node`` cut the power on request, but never switch it on again."""
 
     name: ClassVar[str] = "fence-device-leaves-off"
     says: ClassVar[tuple[StepText, ...]] = (
@@ -288,7 +294,7 @@ class FenceDeviceLeavesOff(_Behaves):
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        switch_on(cluster, self.node)  # nobody else will
+        switch_on(cluster, self.node)  # the cluster cannot do it
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not cluster.is_running(self.node):
@@ -297,19 +303,22 @@ class FenceDeviceLeavesOff(_Behaves):
         return {**super().confirm_healed(cluster), "ran_after_s": round(waited, 3)}
 
     def costs(self, topology: Topology) -> Impact:
-        """A fencing that reboots never counts: fence_ipmilan asks for the power to be on without end (watched: once in
-        1.2 s, until Pacemaker gives it up). One that only switches off is as good as ever."""
+        """Return the impact, which depends on the fencing action.
+
+        A reboot never succeeds: fence_ipmilan polls for the power to be on (every 1.2 s) until Pacemaker gives up. The
+        action "off" is not affected.
+        """
         return common_impacts.fence_device_failed(topology, self.node, IPMI) if topology.fencing.action == "reboot" else Impact()
 
 
 @fault
 @dataclass(frozen=True)
 class FenceDeviceWrongNode(_DeviceFault):
-    """The BMC of ``node`` is wired to the power of ``other``: whoever fences ``node`` switches that one off."""
+    """Wires the BMC of ``node`` to the power of ``other``, so that fencing ``node`` switches off the wrong machine."""
 
-    other: Annotated[Node, ", another one"]
+    other: Annotated[Node, "the node that is switched off instead"]
     name: ClassVar[str] = "fence-device-wrong-node"
-    # never drawn: the one that is to be fenced runs on and counts as off: two mounts are what it makes
+    # Excluded from chaos: the target keeps running while it counts as fenced, which causes double mounts.
     drawn: ClassVar[tuple[str, ...]] = ()
     says: ClassVar[tuple[StepText, ...]] = (
         StepText("the fencing device of <node> is rewired to the power of <other>",
@@ -322,7 +331,7 @@ class FenceDeviceWrongNode(_DeviceFault):
 
     @property
     def targets(self) -> tuple[str, ...]:
-        # both: the cluster may switch off the other one, and that is then this fault's doing
+        # The other node is a target too, because this fault may get it switched off.
         return (self.node, self.other)
 
     @property
@@ -330,7 +339,7 @@ class FenceDeviceWrongNode(_DeviceFault):
         return BmcMode.WRONG_NODE(self.other)
 
     def costs(self, topology: Topology) -> Impact:
-        # for the cluster the node is fenced, and it goes on, with whoever is left
+        # The cluster believes that the node is fenced, and carries on with the remaining nodes.
         return Impact(victims=frozenset({self.other}))
 
     def inject(self, cluster: ClusterHandle) -> None:
@@ -341,15 +350,14 @@ class FenceDeviceWrongNode(_DeviceFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         super().heal(cluster)
-        switch_on(cluster, self.other)  # shot in the other's place
+        switch_on(cluster, self.other)  # it may have been fenced by mistake
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_for_tick(cluster, self.other, cluster.boot_deadline) if cluster.is_running(self.other) else None
         return {**super().confirm_healed(cluster), "other_ran_after_s": waited and round(waited, 3)}
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        answer, lit = _identify(cluster, self.node)
-        if lit != self.other:
-            raise FaultError(f"not confirmed: the BMC of {self.node} lights the lamp of {lit or 'nobody'}, not that of "
-                             f"{self.other}: {answer.text}")
-        return {"ipmitool": answer.text, "lamp": lit}
+        answer, lit_node = _identify(cluster, self.node)
+        if lit_node != self.other:
+            raise FaultError(f"not confirmed: the BMC of {self.node} lights the lamp of {lit_node or 'no machine'}, not that of {self.other}: {answer.text}")
+        return {"ipmitool": answer.text, "lamp": lit_node}

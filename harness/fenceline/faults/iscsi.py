@@ -1,4 +1,4 @@
-"""Faults of the shared storage beyond its cables: the target stopped, a node's session ended or reset."""
+"""Faults of iSCSI: a stopped target, and a session that is logged out or reset."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: The module's part of the reference page: its title, where its faults are made, and what undoes them.
-FAMILY = ("Storage", "outside: on the storage host; a session inside", "the target is started, the node logs in")
+FAMILY = ("Storage", "on the storage host, or inside the guest for a session", "the target is started, or the node logs in again")
 
-_STATES = "cat /sys/class/iscsi_session/session*/state 2>/dev/null; true"
-_NOTICED = 20.0  # s within which an initiator notices
-_LOGGED_IN = 5.0  # s that it takes to log in again: iscsid's patience before it tries, and the exchange
-_LOST = 5.0  # s within which the driver sees that a machine has ended
-_BACK = 40.0  # s within which one is logged in again
-_BEFORE = "/run/fenceline-iscsi-before"
+_SESSION_STATES_COMMAND = "cat /sys/class/iscsi_session/session*/state 2>/dev/null; true"
+_NOTICE_TIMEOUT_S = 20.0  # time until an initiator must have noticed the loss
+_RELOGIN_S = 5.0  # iscsid's delay before it retries, plus the login itself
+_POWER_OFF_TIMEOUT_S = 5.0  # time until the driver must have noticed that a machine is off
+_LOGIN_TIMEOUT_S = 40.0
+_OLD_CONNECTIONS_FILE = "/run/fenceline-iscsi-before"
 
 
 def session_states(cluster: ClusterHandle, node: str) -> list[str]:
-    """The states of the iSCSI sessions of ``node``, as its kernel has them: LOGGED_IN, FAILED, FREE."""
-    return cluster.session(node).run(_STATES, within=20).out.split()
+    """Return the kernel's state of each iSCSI session of a node: LOGGED_IN, FAILED or FREE."""
+    return cluster.session(node).run(_SESSION_STATES_COMMAND, within=20).out.split()
 
 
 def _initiators(cluster: ClusterHandle) -> list[str]:
@@ -48,7 +48,7 @@ def _target(cluster: ClusterHandle) -> str:
 @fault
 @dataclass(frozen=True)
 class TargetStop(OnCluster):
-    """The iSCSI target is stopped: every session ends, and nobody can log in."""
+    """Disables the iSCSI target. All sessions end, and no initiator can log in."""
 
     name: ClassVar[str] = "target-stop"
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
@@ -66,27 +66,27 @@ class TargetStop(OnCluster):
         return (common_impacts.storage_lost(topology, common_impacts.services_of(topology, iscsi.target))
                 | common_impacts.sbd_disks_lost(topology, [lun.name for lun in iscsi.luns]))
 
-    def _switch(self, cluster: ClusterHandle, on: bool) -> None:
+    def _set_enabled(self, cluster: ClusterHandle, on: bool) -> None:
         name = _target(cluster)
         cluster.session(cluster.topology.storage.iscsi.target).run(
             f"echo {int(on)} > /sys/kernel/config/target/iscsi/{name}/tpgt_1/enable", within=30)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._switch(cluster, False)
+        self._set_enabled(cluster, False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        # by what the initiators see
-        seen: dict[str, list[str]] = {}
+        # Confirm it from the initiators' side.
+        states_by_node: dict[str, list[str]] = {}
 
-        def is_gone() -> bool:
-            seen.update({node: session_states(cluster, node) for node in _initiators(cluster)})
-            return all(state != "LOGGED_IN" for states in seen.values() for state in states)
-        waited = cluster.poll(is_gone, _NOTICED, "the initiators to lose their sessions", FaultError)
-        return {"sessions": seen, "waited_s": round(waited, 3)}
+        def have_lost_sessions() -> bool:
+            states_by_node.update({node: session_states(cluster, node) for node in _initiators(cluster)})
+            return all(state != "LOGGED_IN" for states in states_by_node.values() for state in states)
+        waited = cluster.poll(have_lost_sessions, _NOTICE_TIMEOUT_S, "the initiators to lose their sessions", FaultError)
+        return {"sessions": states_by_node, "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         if is_up_after_boot(cluster, cluster.topology.storage.iscsi.target):
-            self._switch(cluster, True)
+            self._set_enabled(cluster, True)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         for node in _initiators(cluster):
@@ -94,48 +94,48 @@ class TargetStop(OnCluster):
 
         def is_back() -> bool:
             return all("LOGGED_IN" in session_states(cluster, node) for node in _initiators(cluster))
-        waited = cluster.poll(is_back, _BACK, "every initiator to be logged in again", FaultError)
+        waited = cluster.poll(is_back, _LOGIN_TIMEOUT_S, "every initiator to be logged in again", FaultError)
         return {"sessions": "logged in", "waited_s": round(waited, 3)}
 
 
 @dataclass(frozen=True)
-class _Session(GuestFault):
+class _SessionFault(GuestFault):
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        cluster.poll(lambda: "LOGGED_IN" in session_states(cluster, self.node), _BACK,
+        cluster.poll(lambda: "LOGGED_IN" in session_states(cluster, self.node), _LOGIN_TIMEOUT_S,
                      f"{self.node} to be logged in again", FaultError)
         return {"sessions": session_states(cluster, self.node)}
 
 
 @fault
 @dataclass(frozen=True)
-class SessionLogout(_Session):
-    """The iSCSI session of ``node`` is ended, under what is mounted."""
+class SessionLogout(_SessionFault):
+    """Logs ``node`` out of its iSCSI session while its file systems are still mounted."""
 
     name: ClassVar[str] = "session-logout"
     says: ClassVar[tuple[StepText, ...]] = (StepText("the iSCSI session of <node> is ended"),)
     claimed_resource: ClassVar[str] = "the iSCSI session"
 
     def costs(self, topology: Topology) -> Impact:
-        # as with the cable to the storage host, but for what else it exports
+        # Like unplugging the storage cable, except that the host's other exports still work.
         return common_impacts.session_lost(topology, STORAGE["iscsi"], self.node)
 
-    def _iscsiadm(self, cluster: ClusterHandle, what: str) -> str:
-        return f"iscsiadm -m node -T {_target(cluster)} {what}"
+    def _iscsiadm(self, cluster: ClusterHandle, arguments: str) -> str:
+        return f"iscsiadm -m node -T {_target(cluster)} {arguments}"
 
     def inject(self, cluster: ClusterHandle) -> None:
         since_ns = cluster.clock.now_ns()
-        done = cluster.session(self.node).run(self._iscsiadm(cluster, "--logout"), within=40, check=False)
-        # a kernel may not survive the loss of its disk: GFS2 withdraws, and panics
-        if not done.ok and not (done.status == -1 and self._went_down(cluster, since_ns)):
-            raise FaultError(f"{self.node}: iscsiadm --logout gave {done.status}: "
-                             f"{(done.err or done.out).strip()[-200:]}")
+        result = cluster.session(self.node).run(self._iscsiadm(cluster, "--logout"), within=40, check=False)
+        # The kernel may not survive the loss of its disk: GFS2 withdraws and panics.
+        if not result.ok and not (result.status == -1 and self._went_down(cluster, since_ns)):
+            raise FaultError(f"{self.node}: iscsiadm --logout gave {result.status}: "
+                             f"{(result.err or result.out).strip()[-200:]}")
 
     def _went_down(self, cluster: ClusterHandle, since_ns: int) -> bool:
-        """Whether the machine was lost since then, or in these moments."""
+        """Return whether the machine has gone down since ``since_ns``, waiting briefly for the event."""
         try:
-            wait_for_event(cluster, is_event("power.off", self.node), _LOST, f"{self.node} to be lost", since_ns)
+            wait_for_event(cluster, is_event("power.off", self.node), _POWER_OFF_TIMEOUT_S, f"{self.node} to be lost", since_ns)
         except FaultError:
             return False
         return True
@@ -149,16 +149,16 @@ class SessionLogout(_Session):
         return {"sessions": states}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        # the disk may come back by another name: the link that the cluster mounts must follow it
+        # The disk may come back under another name, so update the link that the cluster mounts.
         links = " ".join(f"for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
                          f"ln -sfn /dev/${{d##*/}} /dev/fenceline/{lun.name}; done;"
                          for number, lun in enumerate(cluster.topology.storage.iscsi.luns))
         return f"[ -e /sys/class/iscsi_session/session* ] || {self._iscsiadm(cluster, '--login')}; sleep 0.5; {links}"
 
 
-# iscsid keeps the socket whose other end the kernel uses: borrowed by pidfd_getfd(2), number 438, and shut down. Prints
-# how many there were
-_SHUT_DOWN = """\
+# iscsid holds a descriptor of the socket that the kernel uses. The script borrows it with pidfd_getfd(2), system call
+# 438, shuts it down, and prints the number of such sockets.
+_SHUT_DOWN_SCRIPT = """\
 import ctypes, glob, os, socket, sys
 port = "%04X" % int(sys.argv[1])
 inodes = {line.split()[9] for line in open("/proc/net/tcp") if line.split()[2].endswith(":" + port)}
@@ -176,45 +176,46 @@ for link in glob.glob("/proc/[0-9]*/fd/*"):
         found += 1
 print(found)
 """
-_CONNECTIONS = f"ss -Htn state established 'dport = :{PORT}' | awk '{{print $3}}'"
+_CONNECTIONS_COMMAND = f"ss -Htn state established 'dport = :{PORT}' | awk '{{print $3}}'"
 
 
 @fault
 @dataclass(frozen=True)
-class SessionReset(OneShot, _Session):
-    """The TCP connection of the iSCSI session of ``node`` is reset, under what is mounted; it logs in again by
-    itself."""
+class SessionReset(OneShot, _SessionFault):
+    """Resets the TCP connection of the iSCSI session of ``node`` while its file systems are mounted. The node logs in
+    again by itself.
+    """
 
     name: ClassVar[str] = "session-reset"
     says: ClassVar[tuple[StepText, ...]] = (StepText("the iSCSI session of <node> breaks, and begins again"),)
 
     def costs(self, topology: Topology) -> Impact:
-        # what is under way is sent again when it is logged in again
+        # Pending requests are sent again after the login.
         iscsi = topology.storage.iscsi
-        own = common_impacts.services_of(topology, iscsi.target) if iscsi else frozenset()
-        return Impact(disturbed=own, slower_s=_LOGGED_IN if own else 0.0)
+        services = common_impacts.services_of(topology, iscsi.target) if iscsi else frozenset()
+        return Impact(disturbed=services, slower_s=_RELOGIN_S if services else 0.0)
 
     def _connections(self, cluster: ClusterHandle) -> list[str]:
-        """The node's own ends of its connections to the target."""
-        return self._run(cluster, _CONNECTIONS).split()
+        """Return the local address and port of each connection from the node to the target."""
+        return self._run(cluster, _CONNECTIONS_COMMAND).split()
 
     def inject(self, cluster: ClusterHandle) -> None:
         _target(cluster)
-        self._run(cluster, f"{_CONNECTIONS} > {_BEFORE}")
-        done = cluster.session(self.node).run(["python3", "-S", "-", str(PORT)], within=20, text=_SHUT_DOWN)
-        if done.out.strip() == "0":
+        self._run(cluster, f"{_CONNECTIONS_COMMAND} > {_OLD_CONNECTIONS_FILE}")
+        result = cluster.session(self.node).run(["python3", "-S", "-", str(PORT)], within=20, text=_SHUT_DOWN_SCRIPT)
+        if result.out.strip() == "0":
             raise FaultError(f"{self.node} has no connection to the target")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        before = self._run(cluster, f"cat {_BEFORE}").split()
+        before = self._run(cluster, f"cat {_OLD_CONNECTIONS_FILE}").split()
         now: list[str] = []
 
         def is_another() -> bool:
             now[:] = self._connections(cluster)
             return bool(now) and not set(now) & set(before)
-        waited = cluster.poll(is_another, _BACK, f"{self.node} to have another connection than {', '.join(before)}",
+        waited = cluster.poll(is_another, _LOGIN_TIMEOUT_S, f"{self.node} to have another connection than {', '.join(before)}",
                               FaultError)
         return {"connection_before": before, "connection_now": now, "waited_s": round(waited, 3)}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return f"rm -f {_BEFORE}"
+        return f"rm -f {_OLD_CONNECTIONS_FILE}"
