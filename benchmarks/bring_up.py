@@ -66,7 +66,7 @@ def measure() -> dict[str, float]:
                 found[name], before = at - before, at
             found["the cluster says that it is whole"], found["bring-up, in all"] = whole - before, whole - begun
             relocate(cluster, other)
-            pool.found_whole(cluster)
+            pool.mark_healthy(cluster)
             begun = clock.now_ns()
             acquire()
             found["made ready again, with the walk home"] = clock.now_ns() - begun

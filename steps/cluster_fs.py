@@ -7,7 +7,7 @@ from fenceline.faults.commands import ManualFencing
 from fenceline.judge.cluster_fs import STOPPING_NS, cluster_fs_losses
 from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event, good_reply
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import phrase, then, when
 
@@ -43,12 +43,12 @@ def written_again(context: ScenarioContext, service: str, node: str, seconds: st
     loses = any(event.kind == "fault.begin" and event.data["fault"] != ManualFencing.name
                 and event.t_ns >= context.moments.last_fault_ns for event in events)
     before = [] if loses else [event for event in events if is_loss(event)]
-    lost = before[-1] if before else context.since_fault.event(is_loss, float(seconds), f"{name} to lose another node")
-    written = context.since_fault.event(written_through(service, name, lost.t_ns), float(seconds),
+    lost = before[-1] if before else context.since_fault.expect_event(is_loss, float(seconds), f"{name} to lose another node")
+    written = context.since_fault.expect_event(written_through(service, name, lost.t_ns), float(seconds),
                                       f"{service} written through {name}")
     for _, loss in cluster_fs_losses(build_history(context.run.log.events(), topology)):
         if loss.survivor == name and loss.seen.t_ns == lost.t_ns:
-            context.say(f"  {name} wrote again {(written.t_ns - lost.t_ns) / 1e9:.2f} s after it lost {loss.lost}")
+            context.progress(f"  {name} wrote again {(written.t_ns - lost.t_ns) / 1e9:.2f} s after it lost {loss.lost}")
 
 
 @then(phrase(r"<service> is frozen on <node> for <seconds>"))
@@ -73,7 +73,7 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
              and event.data.get("to") == name and event.t_ns > since]
     if not tried:
         raise AssertionError(f"{service}: no record was given to {name} in these {seconds} s, so nothing froze")
-    context.from_now.answers(service, name)
+    context.from_now.expect_reply(service, name)
 
 
 @then("the cluster file system froze until the lost node was fenced")
@@ -107,5 +107,5 @@ def reads_the_same(context: ScenarioContext, service: str) -> None:
 @then(phrase(r"the nodes read different things of <service>"))
 def reads_differ(context: ScenarioContext, service: str) -> None:
     context.cluster.append_client.read_back(service)
-    if not context.judge.is_broken("same on every node"):
-        raise AssertionError(f"same on every node: {context.judge.finding('same on every node').reason}")
+    if not context.judge.is_violated("same on every node"):
+        raise AssertionError(f"same on every node: {context.judge.check('same on every node').reason}")

@@ -7,9 +7,9 @@ from fenceline.judge import build_history
 from fenceline.judge.ledger import lost_records
 from fenceline.judge.replicas import SPLIT_BRAIN
 from fenceline.model.event import Event, is_event
-from fenceline.scenario.anchors import behind
-from fenceline.scenario.needs import needs
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.anchors import replica_behind
+from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import phrase, then, when
 
@@ -36,7 +36,7 @@ def split_brain_repaired(context: ScenarioContext, drbd: str, node: str) -> None
 @when(phrase(r"the replica is (?P<count>\d+) blocks behind within <seconds>"))
 @needs("DRBD")
 def is_behind(context: ScenarioContext, count: str, seconds: str) -> None:
-    context.await_event(behind(int(count)), float(seconds), f"a replica to be {count} blocks behind")
+    context.await_event(replica_behind(int(count)), float(seconds), f"a replica to be {count} blocks behind")
 
 
 #: What crm-fence-peer.sh gives when the cluster keeps the peer from being promoted: 4, or 5 and 7 (it is down, fenced).
@@ -63,8 +63,8 @@ def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -
 @then(phrase(rf"both replicas of {_DRBD} are the same within <seconds>"))
 @needs("DRBD resource {drbd}")
 def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
-    context.let_show()
-    context.since_fault.becomes(lambda: is_in_sync(context.cluster, drbd), float(seconds),
+    context.wait_for_fault_effects()
+    context.since_fault.expect_condition(lambda: is_in_sync(context.cluster, drbd), float(seconds),
                               f"both replicas of {drbd} to be up to date and the same")
 
 
@@ -74,14 +74,14 @@ def split_brain_told(context: ScenarioContext, drbd: str, seconds: str) -> None:
     # replicas meet as soon as they can, maybe while the heal that lets them is still being confirmed
     if any(_split_brain(drbd)(event) for event in context.run.log.events()):
         return
-    context.since_fault.event(_split_brain(drbd), float(seconds), f"DRBD telling of a split brain of {drbd}")
+    context.since_fault.expect_event(_split_brain(drbd), float(seconds), f"DRBD telling of a split brain of {drbd}")
 
 
 @then(phrase(rf"<node> becomes primary of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
 def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.event(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
+    context.since_fault.expect_event(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
                             f"{name} primary of {drbd}")
 
 
@@ -89,7 +89,7 @@ def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str
 @needs("DRBD resource {drbd}")
 def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_whens.none(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
+    context.since_when_steps.expect_no_event(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
                            f"{name} became primary of {drbd}")
 
 
@@ -97,14 +97,14 @@ def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) ->
 @needs("DRBD resource {drbd}")
 def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.event(is_event("drbd.disk", name, resource=drbd, disk="Outdated"), float(seconds),
+    context.since_fault.expect_event(is_event("drbd.disk", name, resource=drbd, disk="Outdated"), float(seconds),
                             f"{name}'s replica of {drbd} outdated")
 
 
 def _lost(context: ScenarioContext, service: str) -> list[Event]:
     assert context.cluster.append_client.read_back(service), f"the ledger of {service} could not be read"
     lost = lost_records(build_history(context.run.log.events(), context.cluster.topology), service)
-    context.say(f"{len(lost)} acknowledged records of {service} are lost")
+    context.progress(f"{len(lost)} acknowledged records of {service} are lost")
     return lost
 
 

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from fenceline.faults import FAULTS
 from fenceline.faults.base import family_of
 from fenceline.faults.parameters import default_of, help_of, types_of
-from fenceline.scenario.features import read
-from fenceline.scenario.needs import injected
+from fenceline.scenario.feature_checks import display_text
+from fenceline.scenario.step_requirements import injected_faults
 from fenceline.steps.fault_evidence import load, words
 from fenceline.steps.reference import load_steps
 
@@ -49,16 +49,16 @@ def sentences() -> dict[str, set[str]]:
     found: dict[str, set[str]] = {}
     for context in load_steps():
         if context.type in ("given", "when"):
-            for name in injected(context):
-                found.setdefault(name, set()).add(f"{context.type.capitalize()} {read(context)}")
+            for name in injected_faults(context):
+                found.setdefault(name, set()).add(f"{context.type.capitalize()} {display_text(context)}")
     return found
 
 
 def page(faults: Iterable[type] | None = None) -> str:
     """The whole page, of ``faults``, or of all that there are here."""
-    from fenceline.scenario.anchors import MOMENTS
+    from fenceline.scenario.anchors import ANCHOR_EVENTS
     said, known = sentences(), load()
-    lines = [_HEAD + ", ".join(f"`{words}`" for words in MOMENTS) + "."]
+    lines = [_HEAD + ", ".join(f"`{words}`" for words in ANCHOR_EVENTS) + "."]
     for (title, where, undo), members in families(faults).items():
         lines += ["", f"## {title}", "", f"Made {where}. Healed: {undo}.", ""]
         for cls in members:

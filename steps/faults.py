@@ -15,7 +15,7 @@ from fenceline.faults.base import make_fault
 from fenceline.faults.compatibility import incompatibility, need_templates
 from fenceline.faults.parameters import NETWORK, types_of
 from fenceline.faults.step_text import StepText
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.words import NUMBER, given, networks, parsers, when, word_pattern
 
 _STEP = {"given": given, "when": when}

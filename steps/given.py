@@ -7,7 +7,7 @@ import yaml
 from fenceline.core.errors import FaultError
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import parse_yaml
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.words import given, phrase
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.model.event import Event
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import phrase, then, when
 
@@ -30,7 +30,7 @@ def records_acknowledged(context: ScenarioContext, count: str, service: str, sec
 def more_records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
     since, enough = context.clock.now_ns(), _acknowledged(service, int(count))
     # records from before the fault prove nothing of what came after it
-    context.from_now.comes(lambda event: event.kind == "append" and event.data["sent_ns"] > since and enough(event),
+    context.from_now.expect_next_event(lambda event: event.kind == "append" and event.data["sent_ns"] > since and enough(event),
                          float(seconds), f"{count} more acknowledged records of {service}")
 
 
@@ -45,4 +45,4 @@ def nothing_lost(context: ScenarioContext, service: str) -> None:
 @then(phrase(r"acknowledged records of <service> are lost"))
 def something_lost(context: ScenarioContext, service: str) -> None:
     context.cluster.append_client.read_back(service)
-    assert context.judge.is_broken(_PROMISE), f"{_PROMISE}: {context.judge.finding(_PROMISE).reason}"
+    assert context.judge.is_violated(_PROMISE), f"{_PROMISE}: {context.judge.check(_PROMISE).reason}"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from fenceline.judge.registry import Invariant, all_invariants
-from fenceline.scenario.needs import needs
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.then import assert_promise
 from fenceline.steps.words import then
 

@@ -13,8 +13,8 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.registry import import_recursively
 from fenceline.judge.registry import all_invariants
 from fenceline.model.stack import STACKS
-from fenceline.scenario.anchors import MOMENTS
-from fenceline.scenario.features import read
+from fenceline.scenario.anchors import ANCHOR_EVENTS
+from fenceline.scenario.feature_checks import display_text
 
 _HEAD = """\
 # What a scenario may say
@@ -55,7 +55,7 @@ def _general() -> list[tuple[str, str]]:
         ("SERVICE, LUN, RESOURCE, TOPOLOGY, PINGED", "a name in the topology; a topology that is shipped, or a path"),
         ("DAEMON", "; ".join(f"{kind}: {_code(model.known_daemons)}" for kind, model in STACKS.items())),
         ("PROMISE", _code(one.name for one in all_invariants())),
-        ("MOMENT, LATER_MOMENT", _code(MOMENTS)),
+        ("MOMENT, LATER_MOMENT", _code(ANCHOR_EVENTS)),
         ("SENTENCE", "any `When`"),
         ("N, PERCENT, COUNT, ...", "a number: `20`, `0.5`"),
     ]
@@ -82,7 +82,7 @@ def page() -> str:
             pattern = getattr(context.parser, "regex", None)
             words = "; ".join(f"{word}: {_code(values)}" for word, values in choices(
                 pattern.pattern if pattern else "").items())
-            found[context.type].add(f"- `{read(context)}`" + (f" ({words})" if words else ""))
+            found[context.type].add(f"- `{display_text(context)}`" + (f" ({words})" if words else ""))
     table = ["| Word | What it may be |", "|---|---|", *(f"| {word} | {text} |" for word, text in _general())]
     parts = [_HEAD + "\n".join(table) + "\n"]
     for kind, sentences in found.items():

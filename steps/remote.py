@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from fenceline.scenario.needs import injects
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.step_requirements import injects
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.words import phrase, then, when
 
 
@@ -22,6 +22,6 @@ def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
     def is_held() -> bool:
         held = context.state().holder(name)
         return held not in {None, *away} and not context.faults.is_lost(held)
-    context.since_fault.becomes(is_held, float(seconds),
+    context.since_fault.expect_condition(is_held, float(seconds),
                               f"another member than {', '.join(sorted(away)) or 'those that are lost'} to hold the "
                               f"connection to {name}")

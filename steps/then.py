@@ -13,10 +13,10 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event, good_reply, is_event, is_fencing
 from fenceline.model.verdict import Outage, Verdict
-from fenceline.scenario.demands import NotInTime
-from fenceline.scenario.needs import needs
-from fenceline.scenario.scene import ScenarioContext
-from fenceline.scenario.way import Way
+from fenceline.scenario.timed_assertions import DeadlineMissed
+from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.vip_tracker import VipTracker
 from fenceline.stacks.state import ClusterState
 from fenceline.steps.words import phrase, then, when
 
@@ -50,37 +50,37 @@ def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",
 def is_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     cut, off = was_fenced(name), was_found_off(context, name)
-    context.since_fault.event(lambda event: cut(event) or off(event), float(seconds), f"{name} fenced",
-                            context.moments.made_ns)
+    context.since_fault.expect_event(lambda event: cut(event) or off(event), float(seconds), f"{name} fenced",
+                            context.moments.fault_step_start_ns)
 
 
 @then(phrase(r"somebody is fenced within <seconds>"))
 @needs("fencing")
 def somebody_fenced(context: ScenarioContext, seconds: str) -> None:
     """In a split that either side may survive."""
-    context.since_fault.event(was_fenced(), float(seconds), "somebody fenced", context.moments.made_ns)
+    context.since_fault.expect_event(was_fenced(), float(seconds), "somebody fenced", context.moments.fault_step_start_ns)
 
 
 @then(phrase(r"<node> is not fenced for <seconds>"))
 def is_not_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_whens.none(was_fenced(name), float(seconds), f"{name} was fenced")
+    context.since_when_steps.expect_no_event(was_fenced(name), float(seconds), f"{name} was fenced")
 
 
 @then("nobody is fenced")
 def nobody_fenced(context: ScenarioContext) -> None:
-    context.let_show()
-    context.since_whens.none(was_fenced(), 0.0, "a node was fenced")
+    context.wait_for_fault_effects()
+    context.since_when_steps.expect_no_event(was_fenced(), 0.0, "a node was fenced")
 
 
 @then(phrase(r"nobody is fenced for <seconds>"))
 def nobody_fenced_for(context: ScenarioContext, seconds: str) -> None:
-    context.since_whens.none(was_fenced(), float(seconds), "a node was fenced")
+    context.since_when_steps.expect_no_event(was_fenced(), float(seconds), "a node was fenced")
 
 
 def _was_back(context: ScenarioContext, service: str) -> str:
     """That ``service`` is on a node again which went off and was back at once, in words; empty where it is not."""
-    events, since_ns = context.cluster.log.events(), context.moments.in_force_ns
+    events, since_ns = context.cluster.log.events(), context.moments.fault_injected_ns
     found = next(filter(good_reply(service, since_ns), reversed(events)), None)
     boots = [event for event in events if found and event.kind == "power.on" and event.node == found.data["from"]
              and since_ns < event.t_ns < found.t_ns]
@@ -97,29 +97,29 @@ def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -
     settings = context.cluster.topology.services[service]
     if not settings.real_servers:
         try:
-            context.since_fault.event(good_reply(service, context.moments.in_force_ns, name), float(seconds),
+            context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, name), float(seconds),
                                     f"{service} answered by {name}")
-        except NotInTime as error:
-            raise NotInTime(f"{error}{_was_back(context, service)}") from None
+        except DeadlineMissed as error:
+            raise DeadlineMissed(f"{error}{_was_back(context, service)}") from None
         return
     # the answer comes from a real server: the node is the one that had the address when it was asked
-    way, good = Way(context.cluster.log, str(settings.vip.address)), good_reply(service, context.moments.in_force_ns)
-    context.since_fault.event(lambda event: good(event) and way.at(event.data["sent_ns"]) == name, float(seconds),
+    way, good = VipTracker(context.cluster.log, str(settings.vip.address)), good_reply(service, context.moments.fault_injected_ns)
+    context.since_fault.expect_event(lambda event: good(event) and way.holder_at(event.data["sent_ns"]) == name, float(seconds),
                             f"{service} answered by way of {name}")
 
 
 @then(phrase(r"<service> answers within <seconds>"))
 def answers(context: ScenarioContext, service: str, seconds: str) -> None:
     """What was asked once the fault was in force, by a node that is not lost to it."""
-    good = good_reply(service, context.moments.in_force_ns)
-    context.since_fault.event(lambda event: good(event) and not context.faults.is_lost(event.data["from"]), float(seconds),
+    good = good_reply(service, context.moments.fault_injected_ns)
+    context.since_fault.expect_event(lambda event: good(event) and not context.faults.is_lost(event.data["from"]), float(seconds),
                             f"{service} answering")
 
 
 @then(phrase(r"<service> stops answering within <seconds>"))
 def stops_answering(context: ScenarioContext, service: str, seconds: str) -> None:
-    made_ns = context.moments.made_ns
-    context.since_fault.event(failed_reply(service, made_ns), float(seconds), f"{service} not answering", made_ns)
+    made_ns = context.moments.fault_step_start_ns
+    context.since_fault.expect_event(failed_reply(service, made_ns), float(seconds), f"{service} not answering", made_ns)
 
 
 @then(phrase(r"<service> stays on <node> for <seconds>"))
@@ -130,12 +130,12 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
     if settings.real_servers:
         # whoever answers, it is by way of the node with the address
         vip = str(settings.vip.address)
-        context.from_now.comes_not(lambda since: lambda event: (
+        context.from_now.expect_no_next_event(lambda since: lambda event: (
             event.kind == "address" and event.data["ip"] == vip and event.data["present"] and event.node != name),
             float(seconds), f"{vip} on another node than {name}")
         held = context.cluster.agents.holdings_of(name)
         assert f"address {vip}" in held, f"{name} has not got {vip}; it has {', '.join(held) or 'nothing'}"
-        context.from_now.answers(service)
+        context.from_now.expect_reply(service)
         return
 
     only_answered_by(context, service, name, float(seconds), "node")
@@ -143,16 +143,16 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
 
 def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, what: str) -> None:
     """Nobody but ``name`` answers for ``service`` from now on; others are told of as another ``what``."""
-    context.from_now.comes_not(lambda since: lambda event: (good_reply(service, since)(event)
+    context.from_now.expect_no_next_event(lambda since: lambda event: (good_reply(service, since)(event)
                                                           and event.data["from"] != name),
                              seconds, f"{service} was answered by another {what} than {name}")
     # silence is no proof: it must answer, from there, now
-    context.from_now.answers(service, name)
+    context.from_now.expect_reply(service, name)
 
 
 @then(phrase(r"<service> does not answer for <seconds>"))
 def stays_away(context: ScenarioContext, service: str, seconds: str) -> None:
-    context.from_now.comes_not(lambda since: good_reply(service, since), float(seconds), f"{service} answered")
+    context.from_now.expect_no_next_event(lambda since: good_reply(service, since), float(seconds), f"{service} answered")
 
 
 @then(phrase(r"<service> is restarted in place on <node> within <seconds>"))
@@ -160,10 +160,10 @@ def stays_away(context: ScenarioContext, service: str, seconds: str) -> None:
 def restarted_in_place(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     name = context.node(node)
     settings = context.cluster.topology.services[service]
-    context.since_fault.event(is_event("listen", name, port=settings.daemon.port, present=True), float(seconds),
+    context.since_fault.expect_event(is_event("listen", name, port=settings.daemon.port, present=True), float(seconds),
                             f"{service}'s daemon restarted on {name}")
-    context.since_fault.event(
-        good_reply(service, context.moments.in_force_ns, None if settings.real_servers else name), float(seconds),
+    context.since_fault.expect_event(
+        good_reply(service, context.moments.fault_injected_ns, None if settings.real_servers else name), float(seconds),
         f"{service} answered by {name}")
 
 
@@ -171,7 +171,7 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
 @needs("quorum")
 def loses_quorum(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.event(is_event("quorum", name, quorate=False), float(seconds), f"{name} without quorum")
+    context.since_fault.expect_event(is_event("quorum", name, quorate=False), float(seconds), f"{name} without quorum")
 
 
 @then("the surviving partition has quorum")
@@ -190,8 +190,8 @@ def survivors_have_quorum(context: ScenarioContext) -> None:
         # Pacemaker learns it from corosync, and is asked after that: it may be a moment behind
         seen[:] = [_told_by(context, quorate)]
         return seen[0].quorate
-    with contextlib.suppress(NotInTime):
-        context.cluster.poll(is_told, 5.0, f"Pacemaker on {quorate[0]} to know of its quorum", NotInTime)
+    with contextlib.suppress(DeadlineMissed):
+        context.cluster.poll(is_told, 5.0, f"Pacemaker on {quorate[0]} to know of its quorum", DeadlineMissed)
     assert seen[0].quorate, f"{quorate[0]} has quorum, but the partition of its DC {seen[0].coordinator} does not"
 
 
@@ -227,13 +227,13 @@ def runs_nowhere(context: ScenarioContext, service: str, seconds: str) -> None:
     def holders() -> list[str]:
         return [node for node in cluster.topology.service_nodes
                 if cluster.machine(node).power() is Power.ON and parts_held(context, node, service)]
-    context.since_fault.becomes(lambda: not holders(), float(seconds), f"no node to hold a part of {service}")
+    context.since_fault.expect_condition(lambda: not holders(), float(seconds), f"no node to hold a part of {service}")
 
 
 @then(phrase(r"<node> stops <service> within <seconds>"))
 def node_stops(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.becomes(lambda: not parts_held(context, name, service), float(seconds),
+    context.since_fault.expect_condition(lambda: not parts_held(context, name, service), float(seconds),
                               f"{name} to have stopped {service}")
 
 
@@ -242,18 +242,18 @@ def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
     """For the others a node that was just taken is online yet, and so is one that is back before they missed it."""
     name, cluster = context.node(node), context.cluster
     if not _was_away(context, name):
-        context.let_show()
+        context.wait_for_fault_effects()
 
     def is_back() -> bool:
         own = cluster.agents.quorum_of(name)
         return (cluster.is_running(name) and (own is None or own["quorate"])
                 and name in cluster.state().online())
-    context.since_fault.becomes(is_back, float(seconds), f"{name} online again")
+    context.since_fault.expect_condition(is_back, float(seconds), f"{name} online again")
 
 
 def _was_away(context: ScenarioContext, node: str) -> bool:
     """Whether ``node`` was off, or missed by another, since the last fault."""
-    return any(event.t_ns >= context.moments.made_ns and (
+    return any(event.t_ns >= context.moments.fault_step_start_ns and (
         (event.node == node and event.kind in ("power.off", "power.paused"))
         or (event.node != node and event.kind == "quorum" and node not in event.data["members"]))
         for event in context.run.log.events())
@@ -262,13 +262,13 @@ def _was_away(context: ScenarioContext, node: str) -> bool:
 @when(phrase(r"the cluster is whole again within <seconds>"))
 @then(phrase(r"the cluster is whole again within <seconds>"))
 def whole_again(context: ScenarioContext, seconds: str) -> None:
-    context.since_fault.whole(float(seconds))
+    context.since_fault.expect_healthy(float(seconds))
 
 
 @then(phrase(r"the outage of <service> was at most <seconds>"))
 def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
     """One that goes on is waited for until it is over, or too long."""
-    context.let_show()
+    context.wait_for_fault_effects()
     found: list[Outage] = []
 
     def is_decided() -> bool:
@@ -280,7 +280,7 @@ def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None
 
 
 def assert_promise(context: ScenarioContext, promise: str) -> None:
-    finding = context.judge.settled_finding(promise)
+    finding = context.judge.decided_check(promise)
     if finding.verdict is not Verdict.PASS:
         # not `assert`: pytest would add the finding's whole evidence to the words
         raise AssertionError(f"{promise}: {finding.reason}")
@@ -307,4 +307,4 @@ def same_configuration(context: ScenarioContext) -> None:
 @then(phrase(r'the promise "(?P<promise>[^"]+)" is broken within <seconds>'))
 def promise_broken(context: ScenarioContext, promise: str, seconds: str) -> None:
     assert promise in INVARIANTS, INVARIANTS.unknown_message(promise)
-    context.since_fault.broken(promise, float(seconds), lambda: context.judge.asked_finding(promise))
+    context.since_fault.expect_violation(promise, float(seconds), lambda: context.judge.check_with_state(promise))

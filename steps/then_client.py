@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from fenceline.model.event import good_reply
-from fenceline.scenario.needs import needs
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.words import phrase, then
 
 #: What a request ends with whose answer was waited for in vain: a pause. Anything else is an error.
@@ -13,7 +13,7 @@ _PAUSE = ("no answer within", "connected, but no answer within", "no connection 
 
 @then(phrase(r"<service> answers clients behind a router within <seconds>"))
 def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None:
-    context.since_fault.event(good_reply(service, context.moments.in_force_ns, kind="reply.routed"), float(seconds),
+    context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, kind="reply.routed"), float(seconds),
                             f"{service} answering a client behind a router")
 
 
@@ -21,7 +21,7 @@ def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None
 @needs("client")
 def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     """Since the scenario began; an error is what the file system told who asked it."""
-    context.let_show()
+    context.wait_for_fault_effects()
     begin_ns = next(event.t_ns for event in context.run.log.events() if event.kind == "ready")
     errors = [event for event in context.run.log.events() if event.kind in ("reply", "append") and not event.data["ok"]
               and event.data["service"] == service and event.data["sent_ns"] >= begin_ns
@@ -32,4 +32,4 @@ def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     assert not any(outage.end_ns is None for outage in outages), f"{service} has not come back"
     longest = max((outage.seconds for outage in outages), default=0.0)
     assert longest <= float(seconds), f"{service} paused for {longest:.2f} s, at most {seconds} s were allowed"
-    context.say(f"  the longest pause of {service}'s client: {longest:.2f} s")
+    context.progress(f"  the longest pause of {service}'s client: {longest:.2f} s")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fenceline.model.event import good_reply
 from fenceline.observe.client import PATIENCE
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.then import failed_reply, only_answered_by, relocates, stays
 from fenceline.steps.words import phrase, then
 
@@ -15,9 +15,9 @@ _ASKED_S = 1.0
 @then(phrase(r"every client of <service> is answered again within <seconds>"))
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     """Those behind a router, too: for them an address may have moved without a word."""
-    took = context.since_fault.no_more(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
+    took = context.since_fault.expect_quiet_period(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
                                      float(seconds), _ASKED_S + PATIENCE, f"{service} to answer everybody")
-    context.say(f"  every client of {service} that asked later than {took:.2f} s after the fault was answered")
+    context.progress(f"  every client of {service} that asked later than {took:.2f} s after the fault was answered")
 
 
 def _is_in_front(context: ScenarioContext, service: str, node: str) -> bool:
@@ -41,5 +41,5 @@ def machine_answers(context: ScenarioContext, node: str, service: str, seconds: 
     if _is_in_front(context, service, name):
         relocates(context, service, node, seconds)
         return
-    context.since_fault.event(good_reply(service, context.moments.in_force_ns, name), float(seconds),
+    context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, name), float(seconds),
                             f"{service} answered by {name}")

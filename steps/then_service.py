@@ -8,7 +8,7 @@ from fenceline.core.errors import Undecided
 from fenceline.judge.exemptions.host_load import host_delay_s
 from fenceline.model.event import Event
 from fenceline.model.topology import Service
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.then import failed_reply
 from fenceline.steps.words import phrase, then
 
@@ -19,10 +19,10 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
 
     Where the host kept machines from running for most of the time that a client waited in vain, nothing is decided.
     """
-    context.let_show()
+    context.wait_for_fault_effects()
     doubt, events = None, context.run.log.events()
     for stamp, seen, asked in interruptions(context, service):
-        said = f"{service} was interrupted {(stamp - context.moments.whens_ns) / 1e9:.1f} s after the fault: {seen}"
+        said = f"{service} was interrupted {(stamp - context.moments.when_steps_start_ns) / 1e9:.1f} s after the fault: {seen}"
         waited = (stamp - asked) / 1e9
         took = host_delay_s(events, asked, stamp)
         assert took > waited / 2, said
@@ -30,13 +30,13 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
                           "waited for a CPU of the host")
     if doubt:
         raise Undecided(doubt)
-    context.from_now.answers(service)
+    context.from_now.expect_reply(service)
 
 
 def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int, str, int]]:
     """Whatever happened to ``service`` since the ``When`` before this step that is more than nothing: when, what was
     seen, and since when somebody had waited for it."""
-    topology, since = context.cluster.topology, context.moments.whens_ns
+    topology, since = context.cluster.topology, context.moments.when_steps_start_ns
     settings = topology.services[service]
     unanswered, served = failed_reply(service, since), set()
     had: dict[tuple[str | None, str], bool] = {}

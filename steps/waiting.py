@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.words import given, phrase, then, when
 
 
@@ -20,4 +20,4 @@ def time_passes(context: ScenarioContext, seconds: str) -> None:
 @when(phrase(r"the fault is over"))
 def fault_is_over(context: ScenarioContext) -> None:
     """Those in force that end by themselves; deadlines count from here."""
-    context.faults.await_over()
+    context.faults.wait_for_timed_faults()

@@ -11,8 +11,8 @@ from fenceline.core.errors import FaultError
 from fenceline.faults import shapes
 from fenceline.model.event import is_fencing
 from fenceline.model.totem import Totem
-from fenceline.scenario.needs import injects, needs
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.step_requirements import injects, needs
+from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.words import networks, phrase, when
 
 
@@ -22,7 +22,7 @@ from fenceline.steps.words import networks, phrase, when
 def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None:
     """As harness/fenceline/model/totem.py says, for 15 s."""
     share = Totem.of(context.cluster.topology).tolerated_loss_rate(15)
-    context.say(f"  {100 * share:.1f} % of the packets")
+    context.progress(f"  {100 * share:.1f} % of the packets")
     for name in networks(context.cluster.topology, network):
         context.faults.inject("packet-drop", network=name, percent=round(100 * share, 1))
 
@@ -82,7 +82,7 @@ def lost_sight(context: ScenarioContext, other: str, node: str, seconds: str) ->
 @when(phrase(r"somebody is fenced within <seconds>"))
 def somebody_is_fenced(context: ScenarioContext, seconds: str) -> None:
     context.await_event(is_fencing, float(seconds), "somebody to be fenced")
-    context.moments.was_awaited()
+    context.moments.mark_awaited()
 
 
 @when(phrase(r'chaos of the profile "(?P<profile>[^"]+)" runs for <seconds>, seed (?P<seed>\d+)'))
@@ -120,4 +120,4 @@ def software_restarted_in_batches(context: ScenarioContext, count: str, seconds:
     for first in range(0, len(members), size):
         context.faults.inject("software-stop", nodes=members[first:first + size])
         context.faults.heal("software-stop", nodes=members[first:first + size])
-        context.since_fault.whole(float(seconds))
+        context.since_fault.expect_healthy(float(seconds))

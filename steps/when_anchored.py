@@ -8,8 +8,8 @@ from typing import Any
 from pytest_bdd.steps import step_function_context_registry
 
 from fenceline.core.errors import FaultError
-from fenceline.scenario.scene import ScenarioContext
-from fenceline.scenario.swept import arm
+from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.sweep_step import arm_sweep
 from fenceline.steps.words import given, phrase, when
 
 
@@ -42,7 +42,7 @@ def at_every_moment(context: ScenarioContext, moment: str, later_moment: str, se
 @when(phrase(r"at (?P<count>\d+) moments between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<sentence>.+)"))
 def at_moments(context: ScenarioContext, count: str, moment: str, later_moment: str, sentence: str) -> None:
     """Likewise, at so many of them, evenly spread."""
-    arm(context, moment, later_moment, int(count), step_for(context, sentence),
+    arm_sweep(context, moment, later_moment, int(count), step_for(context, sentence),
         f"between {moment} and {later_moment}: {sentence}")
 
 

@@ -15,8 +15,8 @@ from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.topology import Topology
-from fenceline.scenario.anchors import moment
-from fenceline.scenario.features import plain
+from fenceline.scenario.anchors import anchor_predicate
+from fenceline.scenario.feature_checks import readable_pattern
 
 #: A role or a node's name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
 NODE = (r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?|the node that serves \"[^\"]+\" now"
@@ -49,7 +49,7 @@ def sentence(pattern: str) -> str:
     for words, name in ((NODE, "NODE"), (NODE.replace("?P<node>", "?P<other>"), "OTHER-NODE"),
                         (SECONDS, "N seconds"), (SERVICE, '"SERVICE"'), (NETWORK, "NETWORK")):
         pattern = pattern.replace(words, name)
-    return plain(pattern)
+    return readable_pattern(pattern)
 
 
 @functools.cache
@@ -86,7 +86,7 @@ def understand(context: Any, words: Mapping[str, str]) -> None:
         elif name == "fault" and text not in FAULTS:
             raise FaultError(FAULTS.unknown_message(text))
         elif name in ("moment", "later_moment"):
-            moment(text, context.node)
+            anchor_predicate(text, context.node)
 
 
 def _understanding(pattern: str | parsers.StepParser) -> Callable[[Any, Mapping[str, str]], None]:
@@ -109,7 +109,7 @@ def _step(kind: str, pattern: str | parsers.StepParser) -> Callable[[Callable], 
 
 
 def given(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
-    """pytest-bdd's ``given`` for a function whose first parameter is the scene (``fenceline.scenario.scene``)."""
+    """pytest-bdd's ``given`` for a function whose first parameter is the scene (``fenceline.scenario.context``)."""
     return _step("given", pattern)
 
 

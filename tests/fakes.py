@@ -33,7 +33,7 @@ from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 from tests.clocks import PATIENCE, World
 from tests.fakestack import FakeStack
 
@@ -388,6 +388,6 @@ def make_scene(cluster: FakeCluster, folder: Path, service: str) -> ScenarioCont
     run.topology = cluster.topology
     scene = ScenarioContext(run, pool)
     scene._cluster = cluster
-    scene._assign(cluster.topology, service)
-    scene.moments.fault_now()
+    scene._assign_roles(cluster.topology, service)
+    scene.moments.mark_fault()
     return scene

@@ -45,7 +45,7 @@ SAID = [
 PLUGS_IN = """
 import json, sys
 from fenceline.faults import FAULTS, make_fault
-from fenceline.scenario.features import known_contexts, problems
+from fenceline.scenario.feature_checks import known_contexts, problems
 from pathlib import Path
 from pytest_bdd.feature import get_feature
 from tests.fakes import make_cluster

@@ -10,8 +10,8 @@ from fenceline.core.registry import modules
 from fenceline.faults import FAULTS
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import storage_kinds_in, storage_kinds
-from fenceline.scenario.features import known_contexts
-from fenceline.scenario.needs import faults_of, topology_of
+from fenceline.scenario.feature_checks import step_definitions
+from fenceline.scenario.step_requirements import faults_of, topology_of
 
 
 def test_the_tour_has_one_of_each():
@@ -21,5 +21,5 @@ def test_the_tour_has_one_of_each():
     topologies = [topology_of(steps) for steps in tour]
     assert {topology.stack.kind for topology in topologies} == set(STACKS)
     assert {kind for topology in topologies for kind in storage_kinds_in(topology)} == set(storage_kinds())
-    assert {family(name) for steps in tour for name in faults_of(steps, known_contexts())} == {
+    assert {family(name) for steps in tour for name in faults_of(steps, step_definitions())} == {
         family(name) for name, fault in FAULTS.items() if fault.__module__.startswith("fenceline.")}

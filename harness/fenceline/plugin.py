@@ -1,4 +1,4 @@
-"""The pytest plugin: options, the scene of a scenario, the verdict at its end."""
+"""The pytest plugin: options, the scenario context, and the verdict at the end of each scenario."""
 
 from __future__ import annotations
 
@@ -27,28 +27,28 @@ from fenceline.core.disk_space import (
 )
 from fenceline.core.errors import ClusterSilent, FencelineError, Undecided
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.featurefile import FeatureFile, by_cluster, collect
-from fenceline.scenario.names import REPEAT, REPEAT_TAG, SCENE
-from fenceline.scenario.options import add_options, add_short_options, given, option, project_of
-from fenceline.scenario.shown import Say, failover_times, go_on_unless_interrupted, into_history, show
+from fenceline.scenario.feature_file import FeatureFile, group_by_cluster, collect
+from fenceline.scenario.names import REPEAT, REPEAT_TAG, CONTEXT_FIXTURE
+from fenceline.scenario.options import add_options, add_short_options, option_arguments, option, project_of
+from fenceline.scenario.result_output import TerminalWriter, failover_times, reraise_interrupt, record_in_history, report_result
 
-#: The tags of a feature that mean something to us.
-_MARKERS = (f"{REPEAT}(N): the scenario is run N times",
-            "known_bad: a promise is broken on purpose, and that must be seen",
-            "twin: what a known_bad scenario does, on a cluster without its mistake; no promise may break")
+#: The feature tags that Fenceline interprets.
+_MARKERS = (f"{REPEAT}(N): run the scenario N times",
+            "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
+            "twin: the control of a known_bad scenario, without the defect; every invariant must hold")
 
-_SCENE = pytest.StashKey()
+_CONTEXT = pytest.StashKey()
 _POOL = pytest.StashKey()
-_PLACE = pytest.StashKey()
-_TAKEN_DOWN = 180  # s after which pytest-xdist kills a worker: in its 10 s no run is judged and no cluster taken down
-_WORKERS = pytest.StashKey[list[subprocess.Popen]]()  # pytest-xdist's, those that have features
-# where a scenario is still to be played again (ns of its log), and where it is played now: fenceline.scenario.swept
+_FAULT_ENVIRONMENT = pytest.StashKey()
+_WORKER_EXIT_TIMEOUT_S = 180  # xdist's default of 10 s is too short to judge a run and take its cluster down
+_WORKERS = pytest.StashKey[list[subprocess.Popen]]()  # the xdist workers that have features
+# the injection points (ns) of a swept scenario, and the point of the current rerun: see fenceline.scenario.sweep_step
 _POINTS, _POINT = pytest.StashKey[list[int]](), pytest.StashKey[int]()
-_REPETITION = "fenceline_repetition"  # the parameter of a scenario that is repeated
+_REPETITION = "fenceline_repetition"  # the parameter of a repeated scenario
 
 
 class Terminated(KeyboardInterrupt):
-    """SIGTERM: the session ends as by Ctrl-C."""
+    """SIGTERM was received. The session ends as it does after Ctrl-C."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -57,7 +57,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_load_initial_conftests(parser: pytest.Parser) -> Generator[None]:
-    """Plugins and conftests have their options by then."""
+    """Add the short option names, after all plugins and conftests have added theirs."""
     result = yield
     add_short_options(parser)
     return result
@@ -74,41 +74,40 @@ def pytest_configure(config: pytest.Config) -> None:
         from fenceline.report.allure_bridge import AllureBridge
         config.pluginmanager.register(AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile)),
                                       "fenceline-allure")
-    if _elsewhere(config):
-        _spread(config)
+    if _remote_target(config):
+        _configure_remote_runs(config)
 
 
-def _elsewhere(config: pytest.Config) -> str | None:
-    """Where the scenarios run, if not here: a scheduler, or the URI of a libvirt to which SSH leads."""
+def _remote_target(config: pytest.Config) -> str | None:
+    """Return the scheduler address or the libvirt SSH URI if the scenarios run on other hosts, otherwise None."""
     uri = option(config, "libvirt-uri")
     return option(config, "scheduler") or (uri if "+ssh:" in (uri or "") else None)
 
 
-def _spread(config: pytest.Config) -> None:
-    """The scenarios are run elsewhere."""
+def _configure_remote_runs(config: pytest.Config) -> None:
+    """Register the plugin that runs the scenarios on other hosts."""
     from fenceline.chaos.workers.fleet import Fleet
     from fenceline.chaos.workers.ssh import SshWorker
     from fenceline.chaos.workers.identity import identity
     from fenceline.chaos.workers.remote_scenarios import RemoteScenarios, run_scenario_job
     from fenceline.machines.drivers import AUTO
     if getattr(config.option, "numprocesses", None) or option(config, "deb"):
-        raise pytest.UsageError("fenceline: where scenarios run on other hosts there is no -n (each worker says how "
-                                "many clusters it runs) and no --fenceline-deb (its files are here)")
-    where, allure, say = _elsewhere(config), config.getoption("--alluredir", None), Say(config)
-    options = given(config, "seed", "repeat", "rebuild", "release")
+        raise pytest.UsageError("fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of clusters) nor --fenceline-deb (the files are on this host)")
+    target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
+    options = option_arguments(config, "seed", "repeat", "rebuild", "release")
     if option(config, "scheduler"):
-        join = functools.partial(Fleet, where, identity(), say, run_scenario_job, option(config, "certificates"))
-        options += given(config, "driver", "libvirt-uri")
+        join = functools.partial(Fleet, target, identity(), progress, run_scenario_job, option(config, "certificates"))
+        options += option_arguments(config, "driver", "libvirt-uri")
     else:
-        join = functools.partial(SshWorker, where, identity(), say)
-        options += ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else given(config, "driver")
+        join = functools.partial(SshWorker, target, identity(), progress)
+        options += ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else option_arguments(config, "driver")
     config.pluginmanager.register(
-        RemoteScenarios(join, options, _runs(config), Path(allure) if allure else None,
-               lambda folder: into_history(config, folder, say)), "fenceline-elsewhere")
+        RemoteScenarios(join, options, _runs_dir(config), Path(allure) if allure else None,
+               lambda folder: record_in_history(config, folder, progress)), "fenceline-elsewhere")
 
 
-def _runs(config: pytest.Config) -> Path:
-    """Where run folders go."""
+def _runs_dir(config: pytest.Config) -> Path:
+    """Return the parent of the run folders."""
     return Path(option(config, "runs-dir") or project_of(config).runs)
 
 
@@ -121,8 +120,11 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> FeatureFil
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """``--fenceline-repeat N``, else the tag ``@repeat(N)``: each scenario N times, one after the other, on a cluster
-    that is reused in between; in virtual time each in a world of its own seed, unless ``--fenceline-reuse``."""
+    """Repeat each scenario as often as ``--fenceline-repeat N``, or else its tag ``@repeat(N)``, says.
+
+    The repetitions reuse one cluster. In virtual time each has its own simulation and seed, unless
+    ``--fenceline-reuse`` is given.
+    """
     tag = metafunc.definition.get_closest_marker(REPEAT)
     count = option(metafunc.config, "repeat") or (tag.args[0] if tag else 1)
     if count > 1 and isinstance(metafunc.definition.parent, FeatureFile):
@@ -130,9 +132,9 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize(_REPETITION, range(1, count + 1))
 
 
-@pytest.hookimpl(tryfirst=True)  # pytest-bdd's own takes every tag
+@pytest.hookimpl(tryfirst=True)  # pytest-bdd's own hook would take every tag
 def pytest_bdd_apply_tag(tag: str, function: Callable[..., object]) -> bool | None:
-    """``@repeat(N)`` as a marker with its number; every other tag is pytest-bdd's own business."""
+    """Turn ``@repeat(N)`` into a marker with an argument. Leave all other tags to pytest-bdd."""
     match = re.fullmatch(REPEAT_TAG, tag)
     if match is None:
         return None
@@ -141,7 +143,7 @@ def pytest_bdd_apply_tag(tag: str, function: Callable[..., object]) -> bool | No
 
 
 def pytest_terminal_summary(terminalreporter: object, config: pytest.Config) -> None:
-    """The distribution of each scenario that ran more than once: of one row of an outline, on one topology."""
+    """Print the distribution of failover times for each scenario that ran more than once."""
     lines = failover_times(terminalreporter.getreports("passed"), option(config, "seed"))
     if lines:
         terminalreporter.section("failover times")
@@ -150,14 +152,13 @@ def pytest_terminal_summary(terminalreporter: object, config: pytest.Config) -> 
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Scenarios of one cluster are played one after the other; one that needs a certain driver is skipped on the other,
-    saying so."""
+    """Group the scenarios by cluster, and skip those that are tagged for another driver."""
     from fenceline.machines.drivers import DRIVERS, resolve_driver_name
     features = [item for item in items if isinstance(item.parent, FeatureFile)]
     if not features:
         return
     _end_on_sigterm(config)
-    items[:] = by_cluster(items)
+    items[:] = group_by_cluster(items)
     driver = option(config, "driver")
     for item in features:
         for needed in DRIVERS:
@@ -170,29 +171,28 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_cmdline_main(config: pytest.Config) -> None:
-    """An ordinary user's run with workers is root of a user namespace before they are: here nobody knows yet whether
-    there are machines in it."""
+    """Enter a user namespace before xdist starts its workers, when it is not yet known whether there are scenarios."""
     if getattr(config.option, "numprocesses", None) and not config.option.collectonly:
-        _become_root_of_its_own(config)
+        _enter_user_namespace(config)
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session: pytest.Session) -> None:
-    """An ordinary user's run with machines goes on, anew, as root of a user namespace."""
+    """If scenarios were collected and need root, restart pytest as root of a user namespace."""
     if (not session.config.option.collectonly and not hasattr(session.config, "workerinput")
             and any(isinstance(item.parent, FeatureFile) for item in session.items)):
-        _become_root_of_its_own(session.config)
+        _enter_user_namespace(session.config)
 
 
-def _become_root_of_its_own(config: pytest.Config) -> None:
+def _enter_user_namespace(config: pytest.Config) -> None:
     from fenceline.core.errors import HostError
     from fenceline.host import rootless
     from fenceline.machines.drivers import needs_network
-    if (rootless.is_root() or _elsewhere(config)
+    if (rootless.is_root() or _remote_target(config)
             or not needs_network(option(config, "driver"), option(config, "libvirt-uri"))):
         return
-    words = list(config.invocation_params.args)
-    if words and sys.orig_argv[-len(words):] != words:
+    arguments = list(config.invocation_params.args)
+    if arguments and sys.orig_argv[-len(arguments):] != arguments:
         raise pytest.UsageError("fenceline: scenarios need root, or `pytest` from the command line, which makes a user "
                                 "namespace")
     capture = config.pluginmanager.get_plugin("capturemanager")
@@ -206,17 +206,19 @@ def _become_root_of_its_own(config: pytest.Config) -> None:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_node_collection_finished(node: Any, ids: list[str]) -> None:
-    """The process that has workers collects nothing itself; it must not end before they have."""
+    """Make the xdist controller, which collects nothing itself, wait for its workers to clean up."""
     if any(".feature::" in identity for identity in ids):
         _end_on_sigterm(node.config)
-        node.nodemanager.EXIT_TIMEOUT = _TAKEN_DOWN
-        # execnet, by which pytest-xdist starts its workers, keeps their processes to itself
+        node.nodemanager.EXIT_TIMEOUT = _WORKER_EXIT_TIMEOUT_S
+        # execnet, which starts xdist's workers, has no public access to their processes
         node.config.stash.setdefault(_WORKERS, []).append(node.gateway._io.popen)
 
 
 def _end_on_sigterm(config: pytest.Config) -> None:
-    """SIGTERM takes down what stands, like Ctrl-C, rather than leave it to `fenceline reap`. Once: who is asked twice
-    is still at it. Workers are told at once: pytest-xdist would let them be for 5 s."""
+    """Make SIGTERM take the clusters down, like Ctrl-C, instead of leaving them to `fenceline reap`.
+
+    Further signals are ignored during the teardown. Workers get the signal at once, because xdist would wait 5 s.
+    """
     if threading.current_thread() is not threading.main_thread() or signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:
         return
     from fenceline.host.process import signal_child
@@ -234,15 +236,15 @@ def _end_on_sigterm(config: pytest.Config) -> None:
 
 @pytest.fixture(scope="session")
 def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[object]:
-    """The clusters of this session."""
+    """The session's cluster pool."""
     from fenceline.cluster.cluster import ClusterOptions
     from fenceline.core.progress import Progress
     from fenceline.scenario.pool import ClusterPool
     config = request.config
     options = ClusterOptions(option(config, "driver"), option(config, "libvirt-uri"),
                              tuple(str(Path(path).absolute()) for path in option(config, "deb")))
-    pool = ClusterPool(options, Progress(Say(config)), reuse=not option(config, "rebuild"),
-                       reuse_worlds=option(config, "reuse"))
+    pool = ClusterPool(options, Progress(TerminalWriter(config)), reuse=not option(config, "rebuild"),
+                       reuse_simulations=option(config, "reuse"))
     config.stash[_POOL] = pool
     config.add_cleanup(pool.close)  # pytest skips the fixtures' teardown if another plugin fails at the session's end
     yield pool
@@ -251,34 +253,34 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[object]:
 
 @pytest.fixture
 def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: object) -> Iterator[object]:
-    """The scene of one scenario: its run, and in time its cluster."""
+    """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
     from fenceline.scenario.run import Run, RunInfo
-    from fenceline.scenario.scene import ScenarioContext
+    from fenceline.scenario.context import ScenarioContext
     config = request.config
     if request.node.originalname in getattr(request.node.parent, "swept", ()):
-        fenceline_pool.close()  # each play is to be the same up to its moment: in a world of its own
+        fenceline_pool.close()  # every run of a sweep must be identical up to its point, so it needs a new simulation
     tags = tuple(sorted(mark.name for mark in request.node.iter_markers()))
     title = (request.node.function.__doc__ or "").partition(": ")[2] or request.node.name
-    number = getattr(request.node, "callspec", None)
-    repetition = number.params.get(_REPETITION, 1) if number is not None else 1
-    # each repetition has a seed of its own: the session's, and one more each time
+    callspec = getattr(request.node, "callspec", None)
+    repetition = callspec.params.get(_REPETITION, 1) if callspec is not None else 1
+    # each repetition has its own seed, counted up from the session's
     info = RunInfo(title, request.node.nodeid, tags, option(config, "seed") + repetition - 1, option(config, "driver"),
                    repetition, request.node.stash.get(_POINT, option(config, "point")))
-    with reporting_full_disk(_runs(config)):
-        require_space(_runs(config))
-        run = Run(Run.new_folder(_runs(config), title), info, fenceline_pool.log)
+    with reporting_full_disk(_runs_dir(config)):
+        require_space(_runs_dir(config))
+        run = Run(Run.new_folder(_runs_dir(config), title), info, fenceline_pool.log)
     context = ScenarioContext(run, fenceline_pool, project_of(config).topologies, option(config, "release"))
-    request.node.stash[_SCENE] = context
+    request.node.stash[_CONTEXT] = context
     yield context
     if context.has_cluster:
         problems = fenceline_pool.release(context.cluster, context.run.judgement)
         if problems:
-            context.cluster.progress("the cluster was taken down, as it could not be healed: " + "; ".join(problems))
+            context.cluster.progress("the cluster was taken down, because it could not be healed: " + "; ".join(problems))
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, object, object]:
-    """A scenario with a sentence "at every moment ..." was just played without it: now with it, at each point."""
+    """After the first run of a scenario with a sweep step, run it again for each injection point."""
     result = yield
     for point in item.stash.get(_POINTS, []):
         if item.session.shouldfail:
@@ -296,7 +298,7 @@ def pytest_runtestloop_on_full_disk(session: pytest.Session) -> Generator[None, 
     except OSError as error:
         if not (is_caused_by_full_disk(error) and _has_features(session)):
             raise
-        _stop_for_full_disk(session, Path(error.filename or _runs(session.config)))
+        _stop_for_full_disk(session, Path(error.filename or _runs_dir(session.config)))
         raise session.Failed(session.shouldfail) from error
 
 
@@ -324,7 +326,7 @@ def _stop_for_full_disk(session: pytest.Session, folder: Path) -> None:
 
 def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
     """Whether a full disk is the reason why the scenario ``item`` failed with ``error``."""
-    context = item.stash.get(_SCENE, None)
+    context = item.stash.get(_CONTEXT, None)
     judgement = context and context.run.judgement
     if judgement is None:
         return is_caused_by_full_disk(error)
@@ -335,12 +337,12 @@ def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]
                               ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """What is played at a point of its course is a test of its own. A full disk is one line, and ends the session."""
+    """Give each rerun of a sweep its own test id. Report a full disk in one line, and end the session."""
     report = yield
     if report.failed and call.excinfo and isinstance(item.parent, FeatureFile) \
             and _hit_full_disk(item, call.excinfo.value):
-        report.longrepr = f"BROKEN: {DiskFullError(_runs(item.config))}"
-        _stop_for_full_disk(item.session, _runs(item.config))
+        report.longrepr = f"BROKEN: {DiskFullError(_runs_dir(item.config))}"
+        _stop_for_full_disk(item.session, _runs_dir(item.config))
     if (point := item.stash.get(_POINT, None)) is not None:
         report.nodeid += f" at {point / 1e9:.9f} s"
     return report
@@ -348,14 +350,14 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, object]:
-    """After a scenario's steps: its verdict, which alone decides. A step's own error is kept in front."""
+    """Judge the run after a scenario's steps. The verdict decides the test, but a step's own error is raised first."""
     error: BaseException | None = None
     result = None
     try:
         result = yield
     except BaseException as caught:
         error = caught
-    context = pyfuncitem.stash.get(_SCENE, None)
+    context = pyfuncitem.stash.get(_CONTEXT, None)
     if context is None:
         if error is not None:
             raise error
@@ -370,58 +372,58 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
     if judgement is not None:
         failed = error is not None or judgement.verdict is not Verdict.PASS
         try:
-            show(pyfuncitem, context, judgement, failed)
-        except Exception as failure:  # what can't be shown must not cost the verdict, nor the step's own error
-            go_on_unless_interrupted(failure)
-            context.say(f"the run can't be shown: {failure!r}")
+            report_result(pyfuncitem, context, judgement, failed)
+        except Exception as failure:  # a reporting error must hide neither the verdict nor the step's error
+            reraise_interrupt(failure)
+            context.say(f"the result could not be reported: {failure!r}")
     if error is not None:
         raise error
     if context.span is not None and context.run.info.point_ns is None:
         from fenceline.judge.verdict import load_run
         pyfuncitem.stash[_POINTS] = context.span.points(load_run(context.run.folder)[0])
     if judgement is not None and judgement.verdict is not Verdict.PASS:
-        kind = PromiseBroken if judgement.verdict is Verdict.FAIL else NotJudged
+        kind = InvariantViolated if judgement.verdict is Verdict.FAIL else NotJudged
         raise kind(f"verdict {judgement.verdict}: {judgement.reason}\n"
                    f"run folder: {context.run.folder}; judge it again: fenceline judge {context.run.folder}")
     return result
 
 
-class PromiseBroken(AssertionError):
+class InvariantViolated(AssertionError):
     """The verdict is FAIL."""
 
 
 class NotJudged(FencelineError):
-    """The verdict is UNKNOWN, INVALID or BROKEN: no statement about the cluster."""
+    """The verdict is UNKNOWN, INVALID or BROKEN, so the run says nothing about the cluster."""
 
 
 def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: object) -> None:
-    # before its first step, so that the first step is told and recorded like the others
+    # create the context now, so that the first step is shown and recorded like the others
     if isinstance(request.node.parent, FeatureFile):
-        _refuse_what_is_lacking(request.config, scenario)
+        _check_fault_requirements(request.config, scenario)
         reporter = request.config.pluginmanager.get_plugin("terminalreporter")
         if reporter is not None:  # a worker of pytest-xdist has none
-            reporter.currentfspath = None  # the next scenario begins with its file's name again
-        request.getfixturevalue(SCENE)
+            reporter.currentfspath = None  # make pytest print the file name again for the next scenario
+        request.getfixturevalue(CONTEXT_FIXTURE)
 
 
-def _refuse_what_is_lacking(config: pytest.Config, scenario: object) -> None:
-    """Before anything is built.
+def _check_fault_requirements(config: pytest.Config, scenario: object) -> None:
+    """Check, before anything is built, that this host can inject all faults of ``scenario``.
 
     Raises:
-        NotJudged: the scenario needs a fault that this host can't inject: which, and what is lacking.
+        NotJudged: If it cannot. The message names the faults and what is missing.
     """
     from fenceline.faults.requirements import unmet_requirements, local_environment
-    from fenceline.scenario.features import known_contexts
-    from fenceline.scenario.needs import faults_of
-    names = faults_of(scenario.steps, known_contexts())
+    from fenceline.scenario.feature_checks import step_definitions
+    from fenceline.scenario.step_requirements import faults_of
+    names = faults_of(scenario.steps, step_definitions())
     if not names:
         return
-    where = config.stash.get(_PLACE, None)
-    if where is None:
-        where = config.stash[_PLACE] = local_environment(option(config, "driver"), option(config, "libvirt-uri"))
-    found = unmet_requirements(names, where)
-    if found:
-        raise NotJudged("; ".join(found))
+    environment = config.stash.get(_FAULT_ENVIRONMENT, None)
+    if environment is None:
+        environment = config.stash[_FAULT_ENVIRONMENT] = local_environment(option(config, "driver"), option(config, "libvirt-uri"))
+    problems = unmet_requirements(names, environment)
+    if problems:
+        raise NotJudged("; ".join(problems))
 
 
 def pytest_bdd_before_step(request: pytest.FixtureRequest, step: object) -> None:
@@ -433,18 +435,18 @@ def pytest_bdd_after_step(request: pytest.FixtureRequest, step: object) -> None:
 
 
 def pytest_bdd_step_error(request: pytest.FixtureRequest, step: object, exception: BaseException) -> None:
-    # only a broken expectation is the cluster's failure; the rest is told by `broken` and `fault.unconfirmed`; for how
-    # long a cluster that could not tell its state may be silent, the judge knows
+    # Only a failed assertion is the cluster's failure. Other errors have the events `broken` and `fault.unconfirmed`.
+    # The judge decides whether a silent cluster was silent for too long.
     status = ("failed" if isinstance(exception, AssertionError) else
               "undecided" if isinstance(exception, (ClusterSilent, Undecided)) else "error")
     _record_step(request, step, status, str(exception))
 
 
 def _record_step(request: pytest.FixtureRequest, step: object, status: str, error: str | None = None) -> None:
-    context = request.node.stash.get(_SCENE, None)
+    context = request.node.stash.get(_CONTEXT, None)
     if context is not None:
         context.run.log.record("scenario", None, "step", {
             "text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error})
         if status == "begin":
-            context.moments.step_begins(step.type)
+            context.moments.mark_step_start(step.type)
             context.say(f"{step.keyword} {step.name}")

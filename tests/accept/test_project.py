@@ -13,7 +13,7 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError
 from fenceline.model.load import load_topology
-from fenceline.scenario.features import problems
+from fenceline.scenario.feature_checks import feature_problems
 from fenceline.stacks.keepalived.config import keepalived_conf
 from tests.accept.clusters import CASES, CLEAN, CMAN, COROSYNC, CRM, KEEPALIVED
 
@@ -55,7 +55,7 @@ def test_a_case_becomes_a_project_that_can_be_collected(name, tmp_path, monkeypa
         ET.fromstring((tmp_path / "adopted" / "cib.xml").read_text())
     path = tmp_path / "features" / "acceptance.feature"
     feature = get_feature(str(path.parent), path.name)
-    assert list(problems(path, feature, [tmp_path / "topologies"])) == []
+    assert list(feature_problems(path, feature, [tmp_path / "topologies"])) == []
     assert len(feature.scenarios) >= 8
     assert topology.boot_time >= 30  # else a node that is fenced is back before its services are elsewhere
 

@@ -22,7 +22,7 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.model.impact import Impact
 from fenceline.model.load import known_topologies, load_topology
-from fenceline.scenario.anchors import moment
+from fenceline.scenario.anchors import anchor_predicate
 
 TOPOLOGIES = [path.stem for path in known_topologies()]
 _DIGEST = """
@@ -245,7 +245,7 @@ def test_every_moment_is_one_that_can_be_waited_for(topology):
     about = load_topology(topology)
     for service in about.services:
         for one in failover_moments(about, service):
-            assert callable(moment(one.text, lambda words: words.removeprefix("node ")))
+            assert callable(anchor_predicate(one.text, lambda words: words.removeprefix("node ")))
 
 
 def test_the_shipped_profiles_draw_on_every_topology_or_say_why_not():

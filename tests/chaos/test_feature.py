@@ -14,7 +14,7 @@ from fenceline.chaos.schedule import ACTIVE_NODE_NOW, parse_schedule, resolve_ro
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
-from fenceline.scenario.roles import roles
+from fenceline.scenario.roles import assign_roles
 from fenceline.steps.reference import load_steps
 from fenceline.steps.when_anchored import step_for
 
@@ -33,7 +33,7 @@ class Echo:
     def __init__(self, topology, service: str, serving: str) -> None:
         self.cluster = SimpleNamespace(
             topology=topology, services=SimpleNamespace(serving=lambda name: serving))
-        self._known = roles(topology, service, topology.preferred_nodes(service)[0]) | {ACTIVE_NODE_NOW: serving}
+        self._known = assign_roles(topology, service, topology.preferred_nodes(service)[0]) | {ACTIVE_NODE_NOW: serving}
         self.faults = self
         self.injected: list = []
 

@@ -206,7 +206,7 @@ def test_a_cluster_that_fell_apart_before_any_fault_has_failed_all_the_same():
     tally = Tally("evidence")
     _judge_chaos(build_history(log.events, log.topology), tally)
     assert tally.result("well").verdict is Verdict.PASS
-    assert log.finding("healthy cluster fences nobody").verdict is Verdict.FAIL
+    assert log.check("healthy cluster fences nobody").verdict is Verdict.FAIL
 
 
 # --- by a sentence, and as an episode -------------------------------------------------------------------------------

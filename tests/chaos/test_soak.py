@@ -25,14 +25,14 @@ def told(cluster):
     cluster.stack.epoch = lambda: 7
     for node, session in cluster.sessions.items():
         session.answer = lambda command, node=node: (0, "\n{}\n{} {}\n{}\n".format(*answers[node]))
-    return SimpleNamespace(cluster=cluster, answers=answers)
+    return SimpleNamespace(cluster=cluster, expect_reply=answers)
 
 
 def test_what_grows_is_told_and_what_does_not_is_not(told, tmp_path):
     found = Soak(tmp_path / "soak.csv")
     for hour in range(24):
-        told.answers["rs-01"][1] = 1000 + 20 * hour  # it leaks
-        told.answers["rs-02"][1] = 1000 + hour % 2
+        told.expect_reply["rs-01"][1] = 1000 + 20 * hour  # it leaks
+        told.expect_reply["rs-02"][1] = 1000 + hour % 2
         assert found.sample(told.cluster, hour, [2.0 + 0.1 * (hour % 3)]) == []
     lines = dict(line.split(": ", 1) if not line.startswith("rs") else line.rsplit(": ", 1) for line in found.trends())
     assert lines[f"rs-01: {MEMORY}"].startswith("1000 to 1460; GROWS by 20 an hour (n=24, p=")
@@ -46,7 +46,7 @@ def test_what_grows_is_told_and_what_does_not_is_not(told, tmp_path):
 def test_a_boot_hides_no_leak(told, tmp_path):
     found = Soak(tmp_path / "soak.csv")
     for hour in range(40):
-        told.answers["rs-01"][:2] = [f"b{hour // 5}", 1000 + 20 * (hour % 5)]
+        told.expect_reply["rs-01"][:2] = [f"b{hour // 5}", 1000 + 20 * (hour % 5)]
         found.sample(told.cluster, hour, [])
     assert any(line.startswith(f"rs-01: {MEMORY}: ") and "GROWS by 20" in line for line in found.trends())
 

@@ -33,7 +33,7 @@ from fenceline.core.errors import FaultError
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.points import spread
+from fenceline.scenario.injection_points import sample_evenly
 from tests.clocks import eventually
 
 S = 10**9
@@ -75,8 +75,8 @@ def test_moments_that_do_not_come_or_do_not_exist():
 
 
 def test_few_are_spread_over_all():
-    assert spread(range(11), 0) == list(range(11))
-    assert spread(range(11), 3) == [0, 5, 10] and spread(range(11), 1) == [0] and spread(range(2), 5) == [0, 1]
+    assert sample_evenly(range(11), 0) == list(range(11))
+    assert sample_evenly(range(11), 3) == [0, 5, 10] and sample_evenly(range(11), 1) == [0] and sample_evenly(range(2), 5) == [0, 1]
 
 
 def test_each_is_each_member():

@@ -25,16 +25,16 @@ class Guest:
 
     def __init__(self, log: EventLog, node: str) -> None:
         self.log, self.node = log, node
-        self.answers: list[tuple[str, int, object, str]] = []
+        self.expect_reply: list[tuple[str, int, object, str]] = []
         self.asked: list[str] = []
 
     def says(self, part: str, out: object = "", status: int = 0, err: str = "") -> None:
-        self.answers.insert(0, (part, status, out, err))
+        self.expect_reply.insert(0, (part, status, out, err))
 
     def run(self, command, within=30.0, check=True, text=None):
         line = command if isinstance(command, str) else " ".join(command)
         self.asked.append(line)
-        for part, status, out, err in self.answers:
+        for part, status, out, err in self.expect_reply:
             if part in line:
                 if isinstance(out, Exception):
                     raise out

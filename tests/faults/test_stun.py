@@ -105,7 +105,7 @@ def test_the_scene_waits_until_it_is_over(stage):
     with ticking(stage.cluster):
         stage.faults.inject("stun", node=NODE, seconds=0.7)
         begun = stage.moments.last_fault_ns
-        stage.faults.await_over()
+        stage.faults.wait_for_timed_faults()
     assert stage.clock.now_ns() - begun >= 0.7e9 and stage.moments.last_fault_ns > begun
     assert stage.cluster.machines[NODE].calls == ["pause", "resume"] and not stage.cluster.faults.active
 

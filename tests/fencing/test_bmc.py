@@ -44,7 +44,7 @@ def later(bench, monkeypatch):
     class Later:
         seconds = property(lambda self: [seconds for seconds, _ in due])
 
-        def comes(self) -> None:
+        def expect_next_event(self) -> None:
             loop.call_soon(due.pop(0)[1])
     return Later()
 
@@ -166,9 +166,9 @@ def test_an_early_one_says_off_at_once_and_cuts_later(bench, later):
     assert bench.power(ONE, "on")[0] == 0  # as fence_ipmilan does: on again as soon as it is told that it is off
     assert "is on" in bench.power(ONE, "status")[1]
     assert later.seconds == [1.5, 1.5]
-    later.comes()
+    later.expect_next_event()
     eventually(lambda: bench.machines[ONE].calls == ["power_off fence"], "the cut")
-    later.comes()
+    later.expect_next_event()
     assert bench.machines[ONE].started.wait(PATIENCE)
     assert bench.machines[ONE].calls == ["power_off fence", "start"]
     assert [data["action"] for _, data in bench.told("bmc.done")].count("off") == 1
@@ -248,7 +248,7 @@ def test_a_slow_bmc_does_it_once_and_does_not_hold_up_the_others(bench, later, m
     before = len(heard)
     assert bench.power(OTHER, "status")[0] == 0 and bench.machines[ONE].calls == []
     eventually(lambda: len(heard) > before, "ipmitool to ask again, after a second")
-    later.comes()
+    later.expect_next_event()
     asked.communicate(timeout=PATIENCE)
     assert asked.returncode == 0
     assert later.seconds == []  # it was the same request

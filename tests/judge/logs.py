@@ -200,7 +200,7 @@ class Log:
             self.quorum(0.01, node, True, *members)
         return self.arp(0.1, owner)
 
-    def finding(self, name: str) -> CheckResult:
+    def check(self, name: str) -> CheckResult:
         """What the invariant ``name`` comes to."""
         return check(name, build_history(self.events, self.topology))
 

@@ -48,69 +48,69 @@ def base() -> Log:
     ("a stalled BMC sees no wire anyway", lambda log: log.add(11.5, "bmc", None, "observer.stall", seconds=0.9), FAIL),
 ])
 def test_a_takeover(what, build, verdict):
-    finding = build(base()).end(40).finding(CHECK)
+    finding = build(base()).end(40).check(CHECK)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_the_reason_names_who_took_what_from_whom():
-    finding = base().end(40).finding(CHECK)
+    finding = base().end(40).check(CHECK)
     for word in (A, B, VIP, "10.000 s", "to nobody", "2 s"):
         assert word in finding.reason
-    assert "0.300 s" in base().sent(10.3, B).end(40).finding(CHECK).reason
+    assert "0.300 s" in base().sent(10.3, B).end(40).check(CHECK).reason
 
 
 def test_where_no_cable_was_watched_nothing_is_proven_but_what_was_heard_counts():
     def log():
         return Log().baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
-    assert log().end(40).finding(CHECK).verdict is UNKNOWN
-    assert log().arp(10.2, B, "gratuitous").end(40).finding(CHECK).verdict is PASS
-    assert log().agent_settings(10.5).end(40).finding(CHECK).verdict is UNKNOWN
+    assert log().end(40).check(CHECK).verdict is UNKNOWN
+    assert log().arp(10.2, B, "gratuitous").end(40).check(CHECK).verdict is PASS
+    assert log().agent_settings(10.5).end(40).check(CHECK).verdict is UNKNOWN
 
 
 def test_a_log_that_ends_before_it_was_due_leaves_it_open():
     log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
-    assert log.finding(CHECK).verdict is UNKNOWN
+    assert log.check(CHECK).verdict is UNKNOWN
 
 
 def test_a_guest_that_was_not_run_has_the_time_that_it_lost_and_no_more():
     def log():
         return (Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).ticks(12, 40, A, B)
                 .vip(9.5, A, False).vip(10, B))
-    assert log().sent(13, B).end(40).finding(CHECK).verdict is PASS
-    assert log().sent(15, B).end(40).finding(CHECK).verdict is FAIL
-    assert log().end(40).finding(CHECK).verdict is FAIL
+    assert log().sent(13, B).end(40).check(CHECK).verdict is PASS
+    assert log().sent(15, B).end(40).check(CHECK).verdict is FAIL
+    assert log().end(40).check(CHECK).verdict is FAIL
 
 
 def test_what_is_no_takeover_is_not_judged():
     log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
-    assert log.end(40).finding(CHECK).reason == "no address was taken over"
+    assert log.end(40).check(CHECK).reason == "no address was taken over"
     back = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
-    assert back.end(40).finding(CHECK).verdict is PASS
+    assert back.end(40).check(CHECK).verdict is PASS
     forming = Log().agent_settings(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
-    assert forming.end(40).finding(CHECK).verdict is PASS
+    assert forming.end(40).check(CHECK).verdict is PASS
 
 
 def test_each_takeover_counts():
     log = base().sent(10.1, B).vip(20, B, False).vip(20.5, A).end(40)
-    finding = log.finding(CHECK)
+    finding = log.check(CHECK)
     assert finding.verdict is FAIL and f"{A} took {VIP}" in finding.reason
 
 
 def test_emulated_machines_have_longer():
     log = Log().agent_settings(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).sent(14, B)
     log.add(2, "scenario", None, "ready", service="web", slowdown=3.0)
-    assert log.end(40).finding(CHECK).verdict is PASS
+    assert log.end(40).check(CHECK).verdict is PASS
 
 
 def test_a_green_run_is_green_for_it():
-    assert green().finding(CHECK).verdict is PASS
-    assert logs.farm() and Log(logs.farm()).baseline().ready(1).end(9).finding(CHECK).verdict is PASS
+    assert green().check(CHECK).verdict is PASS
+    assert logs.farm() and Log(logs.farm()).baseline().ready(1).end(9).check(CHECK).verdict is PASS
 
 
 def test_what_the_host_took_is_no_ones_lateness_and_excuses_no_more():
     def waited(log, seconds):
         return log.add(13, "host", None, "host.waited", over=3.0, seconds={B: seconds})
-    assert waited(base().sent(13.5, B), 2.5).end(40).finding(CHECK).verdict is UNKNOWN
-    assert waited(base().sent(13.5, B), 0.5).end(40).finding(CHECK).verdict is FAIL
-    assert waited(base(), 2.5).end(40).finding(CHECK).verdict is FAIL  # never, in 30 s
-    assert waited(base().sent(10.5, B), 2.5).end(40).finding(CHECK).verdict is PASS
+    assert waited(base().sent(13.5, B), 2.5).end(40).check(CHECK).verdict is UNKNOWN
+    assert waited(base().sent(13.5, B), 0.5).end(40).check(CHECK).verdict is FAIL
+    assert waited(base(), 2.5).end(40).check(CHECK).verdict is FAIL  # never, in 30 s
+    assert waited(base().sent(10.5, B), 2.5).end(40).check(CHECK).verdict is PASS

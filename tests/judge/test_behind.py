@@ -65,10 +65,10 @@ def returned(log: Log, t: float) -> Log:
     ("behind, though it had the time to catch up", lambda log: returned(log, 12), FAIL),
 ])
 def test_whether_the_other_node_owes_the_service(what, build, verdict):
-    finding = lost(build(begun()), 90).finding("liveness at the end")
+    finding = lost(build(begun()), 90).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
 def test_who_was_not_promoted_is_owed_once_the_source_is_back():
-    finding = lost(disk(begun(), 10, "Inconsistent"), 399).finding("liveness at the end")
+    finding = lost(disk(begun(), 10, "Inconsistent"), 399).check("liveness at the end")
     assert finding.verdict is FAIL, finding.reason

@@ -37,25 +37,25 @@ def fenced(log: Log) -> Log:
 
 
 def test_a_survivor_that_waits_for_the_fencing():
-    finding = fenced(lost()).finding(FREEZE)
+    finding = fenced(lost()).check(FREEZE)
     assert finding.verdict is PASS
     assert finding.reason == "rs-01 froze for 6.500 s when it lost rs-02"
 
 
 def test_a_survivor_that_does_not():
-    finding = fenced(lost().append(14, 250, A, to=A)).finding(FREEZE)
+    finding = fenced(lost().append(14, 250, A, to=A)).check(FREEZE)
     assert finding.verdict is FAIL and finding.evidence
     for word in (A, B, "acknowledged 1 records of web", "14.000 s", "11.990 s", "before it was fenced"):
         assert word in finding.reason
 
 
 def test_what_was_sent_before_the_loss_was_seen_or_shortly_after_it_is_left_out():
-    assert fenced(lost().append(11.9, 250, A, took=2, to=A).append(12.9, 251, A, to=A)).finding(FREEZE).verdict is PASS
+    assert fenced(lost().append(11.9, 250, A, took=2, to=A).append(12.9, 251, A, to=A)).check(FREEZE).verdict is PASS
 
 
 def test_one_that_is_never_fenced_stays_lost():
-    assert lost().end(60).finding(FREEZE).reason == "rs-01 froze when it lost rs-02, and wrote no more"
-    finding = lost().append(50, 250, A, to=A).end(60).finding(FREEZE)
+    assert lost().end(60).check(FREEZE).reason == "rs-01 froze when it lost rs-02, and wrote no more"
+    finding = lost().append(50, 250, A, to=A).end(60).check(FREEZE)
     assert finding.verdict is FAIL and "never fenced" in finding.reason
 
 
@@ -63,65 +63,65 @@ def test_one_that_is_never_fenced_stays_lost():
 def test_a_device_that_lies_has_fenced_nobody(action):
     """rs-02 was not off: nobody cut its power, whatever the device says."""
     log = both().bmc(13, B, action).append(17, 250, A, to=A).end(30)
-    assert log.finding(FREEZE).verdict is FAIL
+    assert log.check(FREEZE).verdict is FAIL
 
 
 def test_a_device_that_fails_has_fenced_nobody():
-    assert lost().bmc(13, B, ok=False).append(17, 250, A, to=A).end(30).finding(FREEZE).verdict is FAIL
+    assert lost().bmc(13, B, ok=False).append(17, 250, A, to=A).end(30).check(FREEZE).verdict is FAIL
 
 
 def test_a_device_that_finds_it_off_already_has_said_enough():
-    assert lost().bmc(13, B, "status").append(17, 250, A, to=A).end(30).finding(FREEZE).verdict is PASS
+    assert lost().bmc(13, B, "status").append(17, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
 
 
 def test_an_operator_who_says_that_it_is_off_has_fenced_it_only_if_it_was():
     def told(log: Log) -> Verdict:
         log.fault(13, "manual-fencing", B, node=B, by=A).append(17, 250, A, to=A).end(30)
-        return log.finding(FREEZE).verdict
+        return log.check(FREEZE).verdict
     assert told(lost()) is PASS
     assert told(both()) is FAIL
     other = lost().fault(13, "manual-fencing", A, node=A, by=B).append(17, 250, A, to=A).end(30)
-    assert other.finding(FREEZE).verdict is FAIL
+    assert other.check(FREEZE).verdict is FAIL
 
 
 def test_who_was_said_to_be_off_is_what_the_fault_says():
     """Whatever it is called."""
     said = lost().fault(13, "told-by-a-script", cost=Impact(said_off=frozenset({B}))).append(17, 250, A, to=A).end(30)
-    assert said.finding(FREEZE).verdict is PASS
+    assert said.check(FREEZE).verdict is PASS
     silent = lost().fault(13, "told-by-a-script", B, cost=Impact()).append(17, 250, A, to=A).end(30)
-    assert silent.finding(FREEZE).verdict is FAIL
+    assert silent.check(FREEZE).verdict is FAIL
 
 
 def test_one_that_was_switched_on_again_has_forgotten_its_locks():
-    assert lost().power(20, B, "on").append(25, 250, A, to=A).end(30).finding(FREEZE).verdict is PASS
+    assert lost().power(20, B, "on").append(25, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
 
 
 def test_one_that_was_fenced_while_it_was_a_member_is_seen_to_leave_only_afterwards():
     """Its Pacemaker died, not its corosync: rs-01 goes on as soon as the lock manager has heard of the fencing."""
     log = both().bmc(10.9, B).off(10.95, B).power(11.2, B, "on").append(13.5, 250, A, to=A)
-    assert log.quorum(20, B, True, A, B).quorum(20, A, True, A, B).end(30).finding(FREEZE).verdict is PASS
+    assert log.quorum(20, B, True, A, B).quorum(20, A, True, A, B).end(30).check(FREEZE).verdict is PASS
 
 
 def test_a_fencing_of_long_ago_does_not_count():
     """It was fenced at 1 s, came back and was a member; nobody fenced it when it was lost at 12 s."""
     log = both().bmc(1, B).off(1.05, B).power(1.2, B, "on").mount(3, B, fstype="gfs2").quorum(3, B, True, A, B)
-    finding = log.append(17, 250, A, to=A).end(30).finding(FREEZE)
+    finding = log.append(17, 250, A, to=A).end(30).check(FREEZE)
     assert finding.verdict is FAIL and "never fenced" in finding.reason
 
 
 def test_one_that_is_a_member_again_is_not_lost_any_more():
-    assert both().quorum(20, A, True, A, B).append(25, 250, A, to=A).end(30).finding(FREEZE).verdict is PASS
+    assert both().quorum(20, A, True, A, B).append(25, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
 
 
 def test_one_that_unmounted_has_left_in_peace():
     log = both().mount(11, B, False, fstype="gfs2").append(17, 250, A, to=A).end(30)
-    assert log.finding(FREEZE).verdict is PASS
-    assert "no node was lost" in log.finding(FREEZE).reason
+    assert log.check(FREEZE).verdict is PASS
+    assert "no node was lost" in log.check(FREEZE).reason
 
 
 def test_both_sides_of_a_split_must_freeze():
     log = both().quorum(12, B, True, B).append(14, 250, B, to=B).off(16, B).bmc(15.95, B).end(30)
-    finding = log.finding(FREEZE)
+    finding = log.check(FREEZE)
     assert finding.verdict is FAIL and "rs-02 acknowledged 1 records" in finding.reason
 
 
@@ -131,14 +131,14 @@ def test_an_observer_that_ends_itself_has_lost_nobody():
 
 
 def test_without_a_cluster_file_system_nothing_is_judged():
-    assert "not judged" in green().finding(FREEZE).reason
-    assert "not judged" in green().finding(SAME).reason
+    assert "not judged" in green().check(FREEZE).reason
+    assert "not judged" in green().check(SAME).reason
 
 
 def test_the_same_on_every_node():
     log = both().end(30)
     log.read_back(20, [1, A, 1], [2, B, 1], node=A).read_back(21, [1, A, 1], [2, B, 1], [3, A, 2], node=B)
-    finding = log.finding(SAME)
+    finding = log.check(SAME)
     assert finding.verdict is PASS and "read 2 times through rs-01, rs-02" in finding.reason
 
 
@@ -147,7 +147,7 @@ def test_the_same_on_every_node():
 def test_a_node_that_reads_something_else(other):
     log = both().end(30)
     log.read_back(20, [1, A, 1], [2, B, 1], node=A).read_back(21, *other, node=B)
-    finding = log.finding(SAME)
+    finding = log.check(SAME)
     assert finding.verdict is FAIL and "differs" in finding.reason and A in finding.reason and B in finding.reason
     assert all(isinstance(event["data"]["records"], int) for event in finding.evidence)
 
@@ -161,7 +161,7 @@ def test_what_is_promised_of_groups_that_run_on_one_node_is_not_promised_of_one_
     """One node has only the mount for a while, the other only the daemon; and the first gets its own back."""
     log = Log(farm()).ready(1).mount(1, A, fstype="gfs2").listen(1.1, B).mount(9, A, False, fstype="gfs2")
     log.mount(12, B, fstype="gfs2").mount(20, B, False, fstype="gfs2").mount(21, A, fstype="gfs2").end(30)
-    assert log.finding("group together").verdict is PASS
+    assert log.check("group together").verdict is PASS
 
 
 # -- what the clients of a service that is active on all nodes lost ----------------------------------------------------
@@ -186,7 +186,7 @@ def test_while_another_node_is_written_to_there_is_no_outage():
 def test_records_of_two_nodes_may_stand_in_either_order_unless_one_was_there_before_the_other_was_sent():
     log = Log(farm()).ready(1).append(2, 1, A, took=0.5, to=A).append(2.1, 2, B, to=B).append(3, 3, A, to=A).end(30)
     check = "no lost acknowledgement"
-    assert log.read_back(20, [2, B, 1], [1, A, 1], [3, A, 2]).finding(check).verdict is PASS
+    assert log.read_back(20, [2, B, 1], [1, A, 1], [3, A, 2]).check(check).verdict is PASS
     log = Log(farm()).ready(1).append(2, 1, A, took=0.5, to=A).append(2.1, 2, B, to=B).append(3, 3, A, to=A).end(30)
-    finding = log.read_back(20, [3, A, 2], [2, B, 1], [1, A, 1]).finding(check)
+    finding = log.read_back(20, [3, A, 2], [2, B, 1], [1, A, 1]).check(check)
     assert finding.verdict is FAIL and "record 2 of web stands after record 3" in finding.reason

@@ -78,7 +78,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
     ("an outage of what does not exist", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
 ])
 def test_evidence(what, log, verdict, word):
-    finding = log.end(30).finding("evidence")
+    finding = log.end(30).check("evidence")
     assert finding.verdict is verdict, finding.reason
     assert word in finding.reason
 
@@ -86,12 +86,12 @@ def test_evidence(what, log, verdict, word):
 @pytest.mark.parametrize(("end", "verdict"), [(13.12, PASS), (14.3, BROKEN)])
 def test_questions_that_wait_for_their_answer_when_the_log_ends_were_asked(end, verdict):
     log = Log().baseline().ready(0.05).ticks(0, 13, A, B).good(0.1, 10, A).good(13.05, 13.1, A)
-    assert log.end(end).finding("evidence").verdict is verdict
+    assert log.end(end).check("evidence").verdict is verdict
 
 
 def test_what_the_tear_down_does_is_not_held_against_the_run():
     log = base().end(30).off(31, A, "crash").good(45, 46, A)
-    assert log.finding("evidence").verdict is PASS
+    assert log.check("evidence").verdict is PASS
 
 
 @pytest.mark.parametrize(("what", "shots", "awaited", "verdict"), [

@@ -19,7 +19,7 @@ def base() -> Log:
 
 
 def judged(log: Log, check: str):
-    return log.end(60).finding(check)
+    return log.end(60).check(check)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -51,8 +51,8 @@ def test_single_mount(what, build, verdict):
 
 def test_a_cluster_file_system_may_be_mounted_everywhere_and_the_topology_says_what_is_one():
     log = Log(logs.farm()).mount(1, A, fstype="gfs2").mount(2, B, fstype="gfs2").end(9)
-    assert log.finding(MOUNTED).verdict is PASS
-    assert log.finding(FENCE).verdict is PASS
+    assert log.check(MOUNTED).verdict is PASS
+    assert log.check(FENCE).verdict is PASS
 
 
 def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
@@ -143,8 +143,8 @@ def test_what_changes_hands_by_vrrp_has_two_owners_no_longer_than_an_advert(what
 def test_a_log_that_ends_before_an_advert_can_have_been_heard_leaves_it_open():
     for check in (OWNER, FENCE):
         for end, verdict in ((10.05, UNKNOWN), (10.6, UNKNOWN), (11, FAIL)):
-            assert vrrp().vip(10, B).end(end).finding(check).verdict is verdict, (check, end)
-        assert base().vip(10, B).end(10.05).finding(check).verdict is FAIL
+            assert vrrp().vip(10, B).end(end).check(check).verdict is verdict, (check, end)
+        assert base().vip(10, B).end(10.05).check(check).verdict is FAIL
 
 
 def elected() -> Log:
@@ -294,18 +294,18 @@ def test_the_fencing_device_tells_the_truth(what, build, verdict):
 def test_an_old_power_cut_is_no_answer_to_an_unseen_request():
     done = {"action": "off", "ok": True, "error": None}
     log = base().off(3, A).power(4, A, "on").add(10, "bmc", A, "bmc.done", **done).end(60)
-    assert log.finding(FENCE).verdict is FAIL
+    assert log.check(FENCE).verdict is FAIL
 
 
 def test_a_log_that_ends_at_the_answer_does_not_convict_the_device():
-    assert base().bmc(10, A).finding(FENCE).verdict is UNKNOWN
+    assert base().bmc(10, A).check(FENCE).verdict is UNKNOWN
 
 
 def test_an_answer_whose_request_was_not_seen():
     done = {"action": "off", "ok": True, "error": None}
     log = base().off(9, A).power(9.5, A, "on").add(10, "bmc", A, "bmc.done", **done).end(60)
-    assert log.finding(FENCE).verdict is PASS
-    assert base().add(10, "bmc", A, "bmc.done", **done).end(60).finding(FENCE).verdict is FAIL
+    assert log.check(FENCE).verdict is PASS
+    assert base().add(10, "bmc", A, "bmc.done", **done).end(60).check(FENCE).verdict is FAIL
 
 
 def test_many_violations_are_counted_and_the_first_decides():
@@ -326,7 +326,7 @@ def test_many_violations_are_counted_and_the_first_decides():
     ("it was asked for its state only", lambda log: log.bmc(10, A, "status", took=.5).off(10.4, B), PASS),
 ])
 def test_a_device_cuts_the_power_of_its_own_node(what, build, verdict):
-    finding = build(base()).end(10.6).finding(FENCE)
+    finding = build(base()).end(10.6).check(FENCE)
     assert finding.verdict is verdict, finding.reason
     if verdict is FAIL:
         assert "wired to another node" in finding.reason
@@ -355,6 +355,6 @@ def test_a_node_with_two_power_supplies_is_off_when_both_are(what, build, verdic
     supplies = {"outlets": {1: A, 2: B}}
     raw = topology().model_dump(mode="json", exclude_unset=True) | {"fencing": {
         "method": "levels", "levels": [["left", "right"]], "pdus": {"left": supplies, "right": supplies}}}
-    finding = build(Log(parse_topology(raw, "a test")).baseline()).end(120).finding(FENCE)
+    finding = build(Log(parse_topology(raw, "a test")).baseline()).end(120).check(FENCE)
     assert finding.verdict is verdict, finding.reason
     assert verdict is PASS or "left at 9.000 s, right at 9.600 s" in finding.reason

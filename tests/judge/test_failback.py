@@ -56,7 +56,7 @@ def back(log: Log, t: float) -> Log:
 
 def test_a_service_that_does_not_go_back():
     """The stickiness that was left from a test keeps it where it is."""
-    finding = relieved().end(90).finding("failback")
+    finding = relieved().end(90).check("failback")
     assert finding.verdict is FAIL
     for word in ("web was still on rs-02", "60.0 s after the cluster was whole again", f"goes back to {A}"):
         assert word in finding.reason
@@ -74,13 +74,13 @@ def test_a_service_that_does_not_go_back():
     ("the scenario expects it to be away", lambda: relieved().add(0.2, "scenario", None, "expect", outage="web")),
 ])
 def test_what_owes_no_return(what, log):
-    finding = log().end(90).finding("failback")
+    finding = log().end(90).check("failback")
     assert finding.verdict is PASS, finding.reason
 
 
 def test_a_service_that_does_not_go_back_between_two_faults():
     """What the second one brings about hides it: at the end all is where it belongs."""
-    finding = between_two().end(170).finding("failback")
+    finding = between_two().end(170).check("failback")
     assert finding.verdict is FAIL
     assert "web was still on rs-02 60.0 s after the cluster was whole again" in finding.reason
 
@@ -95,7 +95,7 @@ def test_a_service_that_does_not_go_back_between_two_faults():
     ("it went back", lambda: back(between_two(), 35)),
 ])
 def test_between_two_faults_it_is_owed_only_where_all_was_well(what, log):
-    finding = log().end(170).finding("failback")
+    finding = log().end(170).check("failback")
     assert finding.verdict is PASS, finding.reason
 
 
@@ -121,7 +121,7 @@ def test_a_director_that_does_not_preempt(stack, verdict):
     for node in ("lb1", "lb2"):
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, node)
     log.add(0.2, "guest", "lb2", "address", 0.02, ip="192.168.70.200", device="eth1", present=True).ready(1)
-    assert whole(log, 10).end(60).finding("failback").verdict is verdict
+    assert whole(log, 10).end(60).check("failback").verdict is verdict
 
 
 @pytest.mark.parametrize(("joined", "verdict"), [(True, FAIL), (False, PASS)])
@@ -145,4 +145,4 @@ def test_heartbeat_gives_a_service_back_to_who_joins(joined, verdict):
     has(7, "node2", True)
     if joined:
         log.off(8, "node1", "power_off").power(9, "node1", "on").quorum(15, "node1", True, "node1", "node2")
-    assert whole(log, 20).end(80).finding("failback").verdict is verdict
+    assert whole(log, 20).end(80).check("failback").verdict is verdict

@@ -75,7 +75,7 @@ def woken(healed: float, missed: bool) -> Log:
 
 
 def judged(log: Log, check: str):
-    return log.end(300).finding(check)
+    return log.end(300).check(check)
 
 
 def loop() -> Log:
@@ -346,7 +346,7 @@ def test_who_is_unclean_while_it_is_alone_is_fenced_when_somebody_can(what, uncl
     log.fault(10, "process-exhaustion", A, cost=VICTIM, healed=14)
     if unclean:
         log.add(unclean, "guest", A, "unclean", target=A, why="web-daemon failed there")
-    assert shot(log, fenced, A).end(200).finding(CAUSE).verdict is verdict
+    assert shot(log, fenced, A).end(200).check(CAUSE).verdict is verdict
 
 
 @pytest.mark.parametrize(("name", "cost", "healed", "verdict"), [
@@ -361,7 +361,7 @@ def test_who_leaves_in_maintenance_with_a_cluster_file_system_mounted_is_fenced(
     node = about.cluster_nodes[0]
     log = Log(about).ready(1).fault(5, "maintenance", healed=healed, cost=cost)
     log.fault(10, "reboot", node, id=2, cost=Impact(left=frozenset({node})))
-    assert shot(log, 12, node).end(60).finding(CAUSE).verdict is verdict
+    assert shot(log, 12, node).end(60).check(CAUSE).verdict is verdict
 
 
 @pytest.mark.parametrize(("since", "until", "back", "fenced", "verdict"), [
@@ -371,4 +371,4 @@ def test_who_left_in_maintenance_is_fenced_where_that_ends_before_it_is_back(sin
     """Seen: "node2 will be fenced: fence-node1 is thought to be active there"."""
     log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Impact(unmanaged=frozenset({"web"})))
     log.fault(10, "software-stop", B, id=2, healed=back, cost=Impact(left=frozenset({B})))
-    assert shot(log, fenced, B).end(60).finding(CAUSE).verdict is verdict
+    assert shot(log, fenced, B).end(60).check(CAUSE).verdict is verdict

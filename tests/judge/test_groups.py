@@ -21,7 +21,7 @@ def fenced() -> Log:
 
 
 def judged(log: Log, check: str):
-    return log.end(60).finding(check)
+    return log.end(60).check(check)
 
 
 def about(**service) -> Log:
@@ -87,7 +87,7 @@ def test_keepalived_has_no_groups():
     log = Log(load_topology("haproxy-keepalived")).listen(1, "lb1").listen(1, "lb2")
     log = log.add(2, "guest", "lb1", "address", 0.02, ip="192.168.71.200", device="eth1", present=True).end(9)
     for check in (ORDER, TOGETHER):
-        finding = log.finding(check)
+        finding = log.check(check)
         assert finding.verdict is PASS
         assert "not judged" in finding.reason
 

@@ -53,7 +53,7 @@ def test_a_budget_that_the_host_ate_is_no_promise_of_the_clusters(name, share, v
     log = outage(cut(base()), LATE)
     if share is not None:
         waited(log, 0, 40, 0.0, share)
-    finding = log.finding("liveness at the end")
+    finding = log.check("liveness at the end")
     assert finding.verdict is verdict and words in finding.reason
 
 
@@ -62,19 +62,19 @@ def test_a_budget_that_the_host_ate_in_several_outages_together(share, verdict):
     log = cut(base()).good(5.5, 6, A, every=.1)
     for begin in (6, 18):
         log.bad(begin, begin + 8, every=.1).good(begin + 8, begin + 12, A, every=.1)
-    finding = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).finding("liveness at the end")
+    finding = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert "did not answer 2 times" in finding.reason and ("the host took" in finding.reason) == (share is not None)
 
 
 def test_what_the_host_took_at_other_times_is_no_excuse():
     log = waited(waited(outage(cut(base()), LATE), 0, 5, 1.0, 1.0), 22, 40, 1.0, 1.0)
-    assert log.finding("liveness at the end").verdict is FAIL
+    assert log.check("liveness at the end").verdict is FAIL
 
 
 def test_a_service_that_does_not_come_back_has_failed_on_a_busy_host_too():
     log = waited(outage(cut(base()), 300), 0, 320, 0.8, 0.9, 0.7)
-    finding = log.finding("liveness at the end")
+    finding = log.check("liveness at the end")
     assert finding.verdict is FAIL and "the host took" in finding.reason
 
 
@@ -106,18 +106,18 @@ def fenced_for_nothing(log: Log) -> Log:
     ("the one that had it fenced", lambda log: waited(log, 8, 11, 0.9, 0.0), UNKNOWN),
 ])
 def test_who_the_host_did_not_run_for_a_token_is_rightly_taken_for_lost(name, host, verdict):
-    finding = host(fenced_for_nothing(base())).finding("healthy cluster fences nobody")
+    finding = host(fenced_for_nothing(base())).check("healthy cluster fences nobody")
     assert finding.verdict is verdict, finding.reason
     assert ("the host had just kept" in finding.reason) == (verdict is UNKNOWN)
 
 
 def test_who_waited_in_small_pieces_and_ticked_all_the_time_was_not_silent():
     log = waited(fenced_for_nothing(base()), 8, 11, 0.0, 0.9)
-    assert log.finding("healthy cluster fences nobody").verdict is UNKNOWN
+    assert log.check("healthy cluster fences nobody").verdict is UNKNOWN
     log.ticks(0, 12, A, B)
-    assert log.finding("healthy cluster fences nobody").verdict is FAIL
+    assert log.check("healthy cluster fences nobody").verdict is FAIL
     silent = waited(fenced_for_nothing(base()), 8, 11, 0.0, 0.9).ticks(0, 10, A, B).ticks(11, 12, A, B)
-    assert silent.finding("healthy cluster fences nobody").verdict is UNKNOWN
+    assert silent.check("healthy cluster fences nobody").verdict is UNKNOWN
 
 
 def test_who_was_silent_at_another_time_than_it_waited_was_not_kept_from_running_by_the_host():
@@ -125,8 +125,8 @@ def test_who_was_silent_at_another_time_than_it_waited_was_not_kept_from_running
     def silent(begin_s: float, end_s: float) -> Log:
         log = waited(waited(fenced_for_nothing(base()), 3, 6, 0.0, 0.9), 6, 12, 0.0, 0.1)
         return log.ticks(0, 12, A).ticks(0, begin_s, B).ticks(end_s, 12, B)
-    assert silent(3.5, 6).finding("healthy cluster fences nobody").verdict is UNKNOWN
-    assert silent(7.5, 11).finding("healthy cluster fences nobody").verdict is FAIL
+    assert silent(3.5, 6).check("healthy cluster fences nobody").verdict is UNKNOWN
+    assert silent(7.5, 11).check("healthy cluster fences nobody").verdict is FAIL
 
 
 def test_who_is_off_or_boots_is_not_taken_for_lost_for_its_silence():
@@ -136,7 +136,7 @@ def test_who_is_off_or_boots_is_not_taken_for_lost_for_its_silence():
         return waited(log.mount(10.5, A).vip(10.5, A).listen(10.6, A), 2, 12, 0.9, 0.0)
     log = base().good(0, 3, A, every=.1).fault(3, "power-off", A, healed=6, node=A)
     log.mount(3.1, B).vip(3.1, B).listen(3.2, B)
-    finding = goes_back(log).end(40).finding("moved only for cause")
+    finding = goes_back(log).end(40).check("moved only for cause")
     assert finding.verdict is FAIL, finding.reason
 
 
@@ -153,7 +153,7 @@ def test_after_a_fault_too(check, host, verdict):
     else:
         log.mount(18, A, False).vip(18, A, False).listen(18, A, False)
         log.mount(18.5, B).vip(18.5, B).listen(18.6, B)
-    finding = host(log.end(40)).finding(check)
+    finding = host(log.end(40)).check(check)
     assert finding.verdict is verdict, finding.reason
 
 
@@ -165,6 +165,6 @@ def test_starved_is_the_longest_at_a_time():
 
 def test_a_log_from_before_is_judged_as_before():
     log = outage(cut(base()), LATE)
-    assert log.finding("liveness at the end").verdict is FAIL
+    assert log.check("liveness at the end").verdict is FAIL
     log.events = [dataclasses.replace(event, data=dict(event.data)) for event in log.events]
-    assert log.finding("liveness at the end").verdict is FAIL
+    assert log.check("liveness at the end").verdict is FAIL

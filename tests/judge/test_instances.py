@@ -30,19 +30,19 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
     ("before the cluster was ready, too", lambda log: log.listen(0.5, B).listen(1.5, B, False), FAIL),
 ])
 def test_a_daemon(what, build, verdict):
-    finding = build(Log().baseline().ready(2)).end(60).finding(CHECK)
+    finding = build(Log().baseline().ready(2)).end(60).check(CHECK)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_the_reason_names_the_daemon_and_both_nodes():
-    reason = Log().baseline().ready(2).listen(10, B).listen(18, B, False).end(60).finding(CHECK).reason
+    reason = Log().baseline().ready(2).listen(10, B).listen(18, B, False).end(60).check(CHECK).reason
     for word in ("nginx of web (port 80)", A, B, "10.000 s", "18.000 s", "the end of the log"):
         assert word in reason
 
 
 def test_what_runs_on_every_node_is_left_out():
     log = Log(logs.farm()).baseline().ready(2).listen(5, B).end(60)
-    assert log.finding(CHECK).verdict is PASS
+    assert log.check(CHECK).verdict is PASS
 
 
 @pytest.mark.parametrize(("name", "ports"), [

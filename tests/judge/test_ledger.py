@@ -18,7 +18,7 @@ ALL = [[1, A, 1], [2, A, 2], [3, A, 3], [4, A, 4], [5, B, 1]]
 
 
 def red(log: Log, *words: str) -> None:
-    finding = log.finding(CHECK)
+    finding = log.check(CHECK)
     assert finding.verdict is Verdict.FAIL, finding.reason
     assert finding.evidence
     for word in words:
@@ -26,12 +26,12 @@ def red(log: Log, *words: str) -> None:
 
 
 def fine(log: Log) -> None:
-    finding = log.finding(CHECK)
+    finding = log.check(CHECK)
     assert finding.verdict is Verdict.PASS, finding.reason
 
 
 def test_without_a_ledger_nothing_is_judged():
-    assert "not judged" in green().finding(CHECK).reason
+    assert "not judged" in green().check(CHECK).reason
 
 
 def test_all_is_there_with_or_without_what_got_no_answer():
@@ -77,7 +77,7 @@ def test_zeros_may_stand_for_what_was_not_acknowledged_and_for_nothing_else():
     fine(written().read_back(20, *ALL[:3], zeros, ALL[4]))
     red(written().read_back(20, *ALL[:2], zeros, ALL[4]), "1 acknowledged records of web are lost (3)")
     red(written().read_back(20, *ALL[:2], zeros, *ALL[2:]), "a line that nobody wrote")
-    assert written().read_back(20, zeros, *ALL).finding(CHECK).verdict is Verdict.UNKNOWN, "of an earlier scenario"
+    assert written().read_back(20, zeros, *ALL).check(CHECK).verdict is Verdict.UNKNOWN, "of an earlier scenario"
     red(written().read_back(20, *ALL[:3], [None, "\x00x", None], ALL[4]), "a line that nobody wrote")
 
 
@@ -101,10 +101,10 @@ def test_a_record_from_before_the_fencing_that_was_answered_late():
 
 
 def test_nobody_read_it_back():
-    finding = written().finding(CHECK)
+    finding = written().check(CHECK)
     assert finding.verdict is Verdict.UNKNOWN
     log = written().add(20, "client", None, "ledger.unread", service="web", error="timed out")
-    assert "timed out" in log.finding(CHECK).reason
+    assert "timed out" in log.check(CHECK).reason
 
 
 def test_records_of_an_earlier_scenario_are_not_asked_for():
@@ -113,7 +113,7 @@ def test_records_of_an_earlier_scenario_are_not_asked_for():
 
 
 def test_the_evidence_leaves_the_records_out():
-    finding = written().read_back(20).finding(CHECK)
+    finding = written().read_back(20).check(CHECK)
     assert all(isinstance(event["data"].get("records", 0), int) for event in finding.evidence)
     assert finding.at_ns == ns(1.01)
 
@@ -121,6 +121,6 @@ def test_the_evidence_leaves_the_records_out():
 def test_what_was_read_in_the_middle_says_nothing_of_what_was_acknowledged_later():
     log = written().read_back(13, *ALL).append(14, 6, B)
     fine(log)
-    finding = log.add(24, "client", None, "ledger.unread", service="web", error="no answer").finding(CHECK)
+    finding = log.add(24, "client", None, "ledger.unread", service="web", error="no answer").check(CHECK)
     assert finding.verdict is Verdict.UNKNOWN and "1 records of web were acknowledged after" in finding.reason
     fine(log.read_back(24.5, *ALL, [6, B, 2]))

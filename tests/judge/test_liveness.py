@@ -176,7 +176,7 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
      "from 100"),
 ])
 def test_liveness(what, log, verdict, word):
-    finding = log.finding("liveness at the end")
+    finding = log.check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert word in finding.reason
 
@@ -202,7 +202,7 @@ def watched() -> Log:
         3, "machine", A, "power.off", why="fence").add(3.5, "machine", A, "power.on"), FAIL),
 ])
 def test_who_may_be_fenced_and_cannot_be_excuses_only_where_the_cluster_wants_to(what, log, verdict):
-    finding = outage(log, 300).finding("liveness at the end")
+    finding = outage(log, 300).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -229,7 +229,7 @@ def test_who_may_be_fenced_and_cannot_be_excuses_only_where_the_cluster_wants_to
     ("as it was stopped, which is judged elsewhere", outage(base().listen(5, A, False).listen(9, A), 9), PASS),
 ])
 def test_a_budget_is_for_what_has_a_cause(what, log, verdict):
-    finding = log.finding("liveness at the end")
+    finding = log.check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -239,7 +239,7 @@ def test_a_slow_fencing_device_gives_time_only_where_it_has_to_act(slow, fenced,
         4, "power-off", A, cost=Impact(lost=frozenset({A})))
     if fenced:
         log.bmc(6, fenced, took=9).off(15, fenced)
-    finding = outage(log, 19).finding("liveness at the end")
+    finding = outage(log, 19).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -249,7 +249,7 @@ def test_nor_is_a_service_away_for_a_moment_again_and_again(times, verdict):
     log = base().fault(5, "clock-step", B, healed=8, cost=Impact())
     for begin in range(10, 10 + 5 * times, 5):
         log.good(begin, begin + 4.2, A).bad(begin + 4.2, begin + 5, took=0.01)
-    finding = log.good(10 + 5 * times, 60, A).end(60).finding("liveness at the end")
+    finding = log.good(10 + 5 * times, 60, A).end(60).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert "did not answer 8 times" in finding.reason or verdict is PASS
 
@@ -266,7 +266,7 @@ def test_of_a_service_that_is_active_on_all_nodes_none_is_silent_for_nothing(sil
     for step in range(400):
         node, sent = (A, B)[step % 2], 0.5 + step / 4
         log.append(sent, step, node, ok=node == A or not 10 < sent < 10 + silent, to=node)
-    finding = build(log).end(100).finding("liveness at the end")
+    finding = build(log).end(100).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert verdict is PASS or f"web did not answer on {B}" in finding.reason
 
@@ -274,14 +274,14 @@ def test_of_a_service_that_is_active_on_all_nodes_none_is_silent_for_nothing(sil
 def test_a_cluster_whose_nodes_fence_each_other_has_no_excuse():
     # the standby was not at fault: fencing it as well is the cluster's own doing
     log = outage(cut(base()).off(6, A).off(6.1, B), 300)
-    assert log.finding("liveness at the end").verdict is FAIL
+    assert log.check("liveness at the end").verdict is FAIL
 
 
 def test_a_fenced_node_that_still_boots_is_no_reserve():
     # the victim of the first fault is on again, but no member yet, when the other node's power is cut
     log = cut(base(), healed=8).off(6, A).power(6.5, A, "on")
     log.fault(10, "power-off", B, id=2).off(10, B, "power_off").agent(11, A).quorum(80, A, True, A)
-    finding = outage(log, 90, begin=10).finding("liveness at the end")
+    finding = outage(log, 90, begin=10).check("liveness at the end")
     assert finding.verdict is PASS and "not demanded" in finding.reason
 
 
@@ -292,7 +292,7 @@ def test_nor_is_one_whose_pacemaker_sbd_holds_back_at_its_boot(stopped, verdict)
     log.fault(2, "reset", B, healed=8, cost=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
     log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, cost=Impact(left=frozenset({A})))
     log.listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(stopped + 33, B)
-    finding = outage(log, stopped + 33, begin=stopped).finding("liveness at the end")
+    finding = outage(log, stopped + 33, begin=stopped).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -304,25 +304,25 @@ def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, s
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
-    finding = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).finding("liveness at the end")
+    finding = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).check("liveness at the end")
     assert finding.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in finding.reason
 
 
 def test_a_slow_machine_may_take_longer_to_come_back():
     def log(**ready):
         return outage(dark().add(0.4, "scenario", None, "ready", service="web", **ready), 400, until=500)
-    assert log().finding("liveness at the end").verdict is FAIL
-    assert log(slowdown=5).finding("liveness at the end").verdict is PASS
+    assert log().check("liveness at the end").verdict is FAIL
+    assert log(slowdown=5).check("liveness at the end").verdict is PASS
 
 
 def test_the_longest_outage_is_named():
     log = base().good(0, 3, A).bad(3, 4).good(4, 6, A).bad(6, 9).good(9, 12, A).end(12)
-    assert "3.020 s" in log.finding("liveness at the end").reason
+    assert "3.020 s" in log.check("liveness at the end").reason
 
 
 def test_an_end_that_nobody_saw_is_not_known():
     log = base().good(0, 5, A).end(9)
-    finding = log.finding("liveness at the end")
+    finding = log.check("liveness at the end")
     assert finding.verdict is UNKNOWN and "4.0 s before" in finding.reason
 
 
@@ -332,20 +332,20 @@ def test_who_answers_and_takes_no_record_is_of_no_use(end, verdict, word):
     log = base().fault(10, "disk-full", A, cost=Impact(victims=frozenset({A}))).good(0, 60, A, every=.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
         log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else .01)
-    finding = log.end(60).finding("liveness at the end")
+    finding = log.end(60).check("liveness at the end")
     assert finding.verdict is verdict and word in finding.reason, finding.reason
 
 
 def test_a_record_that_was_under_way_at_the_end_tells_nothing():
     log = base().good(0, 20, A, every=.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
-    assert log.finding("liveness at the end").verdict is PASS
+    assert log.check("liveness at the end").verdict is PASS
 
 
 def test_a_service_that_has_only_just_come_back_may_have_a_record_under_way():
     log = base().fault(12, "hang", A, cost=Impact(victims=frozenset({A}))).append(11.8, 1, A)
     log.good(0, 12, A, every=.1).bad(12, 17).good(17, 18, A, every=.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
-    assert log.finding("liveness at the end").verdict is PASS
+    assert log.check("liveness at the end").verdict is PASS
 
 
 def test_two_outages_between_two_records_are_none_of_its_own():
@@ -354,7 +354,7 @@ def test_two_outages_between_two_records_are_none_of_its_own():
     log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=.1).bad(18, 25)
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
-    finding = log.good(25, 60, A, every=.1).append(26.1, 20, A).end(60).finding("liveness at the end")
+    finding = log.good(25, 60, A, every=.1).append(26.1, 20, A).end(60).check("liveness at the end")
     assert finding.verdict is PASS, finding.reason
 
 
@@ -372,15 +372,15 @@ def times(count: int, each: float, budget: float = 10.0, second_fault: bool = Fa
 
 
 def test_the_outages_of_one_fault_keep_within_one_budget():
-    finding = times(3, 4).finding("liveness at the end")
+    finding = times(3, 4).check("liveness at the end")
     assert finding.verdict is Verdict.FAIL
     for word in ("web did not answer 3 times", "after one fault", "budget 10 s"):
         assert word in finding.reason
-    assert times(2, 4).finding("liveness at the end").verdict is Verdict.PASS
-    assert times(3, 4, budget=13).finding("liveness at the end").verdict is Verdict.PASS
-    assert times(3, 4, second_fault=True).finding("liveness at the end").verdict is Verdict.PASS
+    assert times(2, 4).check("liveness at the end").verdict is Verdict.PASS
+    assert times(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS
+    assert times(3, 4, second_fault=True).check("liveness at the end").verdict is Verdict.PASS
     harmless = times(3, 4).fault(24, "config-change", healed=25, id=3, cost=Impact())
-    assert harmless.finding("liveness at the end").verdict is Verdict.FAIL
+    assert harmless.check("liveness at the end").verdict is Verdict.FAIL
 
 
 def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Impact:
@@ -439,7 +439,7 @@ def left_alone(**cost) -> Log:
         5, "hang", A, id=2), FAIL),
 ])
 def test_what_is_left_alone_is_excused_only_if_something_befell_it(what, log, verdict):
-    assert outage(log, 300).finding("liveness at the end").verdict is verdict
+    assert outage(log, 300).check("liveness at the end").verdict is verdict
 
 
 @pytest.mark.parametrize(("what", "build", "said"), [
@@ -455,7 +455,7 @@ def test_what_is_left_alone_is_excused_only_if_something_befell_it(what, log, ve
 def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
     """Seen: of three nodes the one that was to shoot had no cable to the devices, and nobody else did."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
-    finding = build(log.bad(5, 40, every=0.5)).end(42).finding("liveness at the end")
+    finding = build(log.bad(5, 40, every=0.5)).end(42).check("liveness at the end")
     assert finding.verdict is FAIL and (f"{A}, which had it, was missed and never fenced" in finding.reason) == said
 
 
@@ -469,7 +469,7 @@ def test_who_is_known_to_be_fenced_need_not_be_fenced_again(answered, what, verd
     if answered:
         log.bmc(7.5, A, "status")
     log.fault(8, "fence-device-dead", A, id=2, cost=Impact(**what))
-    finding = log.bad(5, 100, every=.2).end(100).finding("liveness at the end")
+    finding = log.bad(5, 100, every=.2).end(100).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -484,7 +484,7 @@ def test_a_service_that_no_client_can_ask_has_its_budget_too(back, end, verdict)
     if back:
         log.mount(back - .2, B).vip(back, B)
     log.end(end)
-    finding = log.finding("liveness at the end")
+    finding = log.check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     history = build_history(log.events, log.topology)
     assert bool(open_matters(history, history.end_ns)) is (verdict is UNKNOWN)
@@ -499,7 +499,7 @@ def test_a_fault_elsewhere_excuses_no_node_that_is_silent_while_the_others_write
     for step in range(400):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < 80, to=node)
-    finding = log.fault(9, "standby", A, cost=cost).end(101).finding("liveness at the end")
+    finding = log.fault(9, "standby", A, cost=cost).end(101).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -508,7 +508,7 @@ def test_what_took_a_service_away_from_its_node_is_felt_where_it_went_only_for_a
     """The other node stays off; where the service is now, all is well."""
     log = base().fault(10, "power-off", A, cost=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
-    finding = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).finding("liveness at the end")
+    finding = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert "has nothing to do with it" in finding.reason or verdict is PASS
 
@@ -525,6 +525,6 @@ def test_who_is_a_member_again_serves_again(served, verdict):
     for step in range(480):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < served, to=node)
-    finding = log.end(121).finding("liveness at the end")
+    finding = log.end(121).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert f"did not answer on {B}, a member again since 25.000 s" in finding.reason or verdict is PASS

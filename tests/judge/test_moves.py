@@ -105,7 +105,7 @@ def stopped_slowly(begun: float, node: str = A, resource: str = "web-daemon") ->
 
 
 def judged(log: Log, end: float = 120):
-    return log.end(end).finding(MOVED)
+    return log.end(end).check(MOVED)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -362,7 +362,7 @@ def test_a_vrrp_master_that_wakes_up_and_takes_the_address_back(failback, verdic
     assert finding.verdict is verdict, finding.reason
     assert "lb1" in finding.reason or verdict is PASS
     # by VRRP the better one wins as soon as the other hears it, whatever nopreempt says
-    assert log.finding("fence before takeover").verdict is log.finding("single VIP owner").verdict is PASS
+    assert log.check("fence before takeover").verdict is log.check("single VIP owner").verdict is PASS
 
 
 def test_a_vrrp_master_that_wakes_up_and_gives_in():
@@ -524,7 +524,7 @@ def test_who_makes_room_for_those_of_a_lost_node_is_moved_for_a_cause(placement,
     raw["stack"] = {**raw.get("stack", {}), "properties": {"placement-strategy": placement}}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(10, "power-off", B, cost=LOST_B)
     log.off(10, B, "power_off").quorum(11, A, True, A, C).quorum(11, C, True, A, C)
-    finding = moved(log, 14, A, C).end(60).finding(MOVED)
+    finding = moved(log, 14, A, C).end(60).check(MOVED)
     assert finding.verdict is verdict, finding.reason
 
 

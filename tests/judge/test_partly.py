@@ -24,6 +24,6 @@ def test_a_part_that_fails_all_the_time_is_no_hiccup(what, until, share, cost, v
         sent = 1 + step / 20
         is_good = not 5 < sent < until or step % share
         log.request(sent, 0.004 if is_good else 0.5, bool(is_good), A if is_good else None)
-    finding = log.end(61).finding("liveness at the end")
+    finding = log.end(61).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert verdict is PASS or "all the time" in finding.reason

@@ -46,7 +46,7 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
     (taken_over(12.1, data=5), 40, PASS), (taken_over(12.1, data=30), 40, FAIL),
     (taken_over(12.1, data=None), 40, FAIL)])
 def test_what_no_client_asks_is_to_be_there_too(log, end, verdict):
-    finding = log.end(end).finding(LIVENESS)
+    finding = log.end(end).check(LIVENESS)
     assert finding.verdict is verdict, finding.reason
 
 
@@ -55,4 +55,4 @@ def test_what_is_lost_as_the_cluster_is_found_ready_is_lost():
     log = Log(topology(budget=30)).baseline(B).listen(0.02, B, False).listen(0.7, B).ready(1).fault(
         1, "power-cut", B, cost=Impact(lost=frozenset({B}))).off(1, B, "power_off").quorum(2, A, True, A)
     log.power(3, B, "on").agent(5, B).quorum(8, B, True, A, B).mount(9, B).vip(9, B).listen(9, B)
-    assert log.end(40).finding("standby takes over").verdict is FAIL
+    assert log.end(40).check("standby takes over").verdict is FAIL

@@ -70,7 +70,7 @@ def beside() -> Two:
     ("there when the log began", lambda: web_up(log(after=["web"]).app(-4.9, A), -4.8), PASS),
 ])
 def test_after(what, build, verdict):
-    finding = build().end(60).finding("placement")
+    finding = build().end(60).check("placement")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -81,7 +81,7 @@ def test_after(what, build, verdict):
     ("at the same moment", lambda: apart().vip(6, A, False, late=2).app(5.5, A, late=1.5), UNKNOWN),
 ])
 def test_apart(what, build, verdict):
-    finding = build().end(60).finding("placement")
+    finding = build().end(60).check("placement")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -103,14 +103,14 @@ def test_who_must_be_apart_from_another_makes_room_on_the_last_node():
         .app(12, A, False).app(13, B), PASS),
 ])
 def test_beside(what, build, verdict):
-    finding = build().end(60).finding("placement")
+    finding = build().end(60).check("placement")
     assert finding.verdict is verdict, finding.reason
 
 
 def test_what_was_broken_is_named():
-    finding = apart().app(3, A).end(60).finding("placement")
+    finding = apart().app(3, A).end(60).check("placement")
     assert f"app and web were both on {A} at 8.000 s" in finding.reason
-    assert "not judged" in Log().end(5).finding("placement").reason
+    assert "not judged" in Log().end(5).check("placement").reason
 
 
 @pytest.mark.parametrize(("restricted", "to", "verdict"), [(True, B, PASS), (True, C, FAIL), (False, C, PASS)])
@@ -119,7 +119,7 @@ def test_nothing_runs_outside_of_a_domain_that_is_restricted(restricted, to, ver
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}
     one = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
     one.off(10, A).mount(12, to).vip(13, to).listen(14, to)
-    finding = one.end(60).finding("placement")
+    finding = one.end(60).check("placement")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -161,7 +161,7 @@ def rebooted(made: Log, at: float) -> Log:
     ("an administrator has sent it there", lambda: taken_over(C, before=lambda log: log.fault(
         20, "ban", B, id=2, cost=Impact(disturbed=frozenset({"web"})))), PASS)])
 def test_a_service_comes_to_the_node_that_its_domain_prefers(what, build, verdict):
-    finding = build().finding("placement")
+    finding = build().check("placement")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -183,5 +183,5 @@ def test_the_addresses_of_a_sync_group_are_on_one_director(group, left, verdict)
         if service != left:
             has(10, service, "lb2")
             has(10.1, service, "lb1", False)
-    finding = made.end(20).finding("placement")
+    finding = made.end(20).check("placement")
     assert finding.verdict is verdict, finding.reason

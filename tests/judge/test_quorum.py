@@ -87,7 +87,7 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
         .vip(11.02, A).listen(11.1, A).quorum(11.1, A, False, A).off(15, A), PASS),
 ])
 def test_no_service_without_quorum(what, build, verdict):
-    finding = build(base()).end(60).finding(QUORUM)
+    finding = build(base()).end(60).check(QUORUM)
     assert finding.verdict is verdict, finding.reason
 
 
@@ -97,29 +97,29 @@ def test_no_service_without_quorum(what, build, verdict):
 def test_who_is_told_to_leave_it_alone_does_not_stop_it_without_quorum(cost, healed, verdict):
     """The cluster software is updated under services that run on."""
     log = base().fault(5, "maintenance", healed=healed, cost=cost).quorum(10, A, False).end(60)
-    assert log.finding(QUORUM).verdict is verdict
+    assert log.check(QUORUM).verdict is verdict
 
 
 def test_the_topology_sets_the_time_to_stop():
     log = base(stop_within=30).quorum(10, A, False, A).off(35, A).end(60)
-    assert log.finding(QUORUM).verdict is PASS
+    assert log.check(QUORUM).verdict is PASS
 
 
 def test_ignore_is_not_judged_and_says_so():
-    finding = base(without_quorum="ignore").quorum(10, B, False, B).mount(12, B).end(60).finding(QUORUM)
+    finding = base(without_quorum="ignore").quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM)
     assert finding.verdict is PASS and "ignore" in finding.reason
 
 
 def test_freeze_judges_only_starting_and_says_so():
-    kept = base(without_quorum="freeze").quorum(10, A, False, A).end(60).finding(QUORUM)
+    kept = base(without_quorum="freeze").quorum(10, A, False, A).end(60).check(QUORUM)
     assert kept.verdict is PASS and "freeze" in kept.reason
-    started = base(without_quorum="freeze").quorum(10, B, False, B).mount(12, B).end(60).finding(QUORUM)
+    started = base(without_quorum="freeze").quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM)
     assert started.verdict is FAIL
 
 
 def test_both_halves_of_a_two_node_cluster_stay_quorate():
     log = Log().baseline().quorum(10, A, True, A).quorum(10, B, True, B).off(12, A).mount(14, B).end(60)
-    assert log.finding(QUORUM).verdict is PASS
+    assert log.check(QUORUM).verdict is PASS
 
 
 @pytest.mark.parametrize(("waits", "seen", "verdict"), [(True, False, FAIL), (True, True, PASS), (False, False, PASS)])
@@ -128,20 +128,20 @@ def test_one_of_two_that_starts_waits_for_the_other_one(waits, seen, verdict):
     log.quorum(16, B, False, B)
     if seen:
         log.quorum(17, B, True, A, B).off(18, A, "power_off")
-    finding = log.quorum(20, B, True, B).listen(22, B).end(60).finding(QUORUM)
+    finding = log.quorum(20, B, True, B).listen(22, B).end(60).check(QUORUM)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_the_moment_is_the_latest_that_it_may_have_been():
     finding = base().quorum(10, A, False, A, late=1).mount(39, A, False, late=.5).vip(12, A, False).listen(
-        12, A, False).end(60).finding(QUORUM)
+        12, A, False).end(60).check(QUORUM)
     assert finding.at_ns == ns(30) and "until 39.000 s" in finding.reason
-    finding = base().quorum(10, B, False, B).mount(12, B, late=.5).end(60).finding(QUORUM)
+    finding = base().quorum(10, B, False, B).mount(12, B, late=.5).end(60).check(QUORUM)
     assert finding.at_ns == ns(12)
 
 
 def test_the_reason_names_node_part_and_times():
-    reason = base().quorum(10, B, False, B).mount(12, B).end(60).finding(QUORUM).reason
+    reason = base().quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM).reason
     assert "rs-02 mounted /srv/www at 12.000 s" in reason and "10.000 s" in reason
 
 
@@ -165,26 +165,26 @@ def test_the_reason_names_node_part_and_times():
     ("switched off before it was ready, by who plays", lambda log: log.off(.2, B, "power_off"), PASS),
 ])
 def test_a_healthy_cluster_fences_nobody(what, build, verdict):
-    finding = build(base().ready(0.5)).end(60).finding(HEALTHY)
+    finding = build(base().ready(0.5)).end(60).check(HEALTHY)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_while_it_forms_a_cluster_may_place_its_services():
     log = Log().baseline().vip(1, A, False).vip(2, B).ready(3).end(9)
-    assert log.finding(HEALTHY).verdict is PASS
+    assert log.check(HEALTHY).verdict is PASS
 
 
 @pytest.mark.parametrize(("at", "verdict"), [(12, PASS), (100, FAIL)])
 def test_a_wrong_number_of_votes_excuses_until_it_is_set_right(at, verdict):
     log = base().fault(5, "expected-votes", healed=20, cost=Impact(votes=1)).quorum(at, B, True, B).vip(at + 1, B)
-    finding = log.quorum(at + 3, B, True, A, B, C).end(200).finding(QUORUM)
+    finding = log.quorum(at + 3, B, True, A, B, C).end(200).check(QUORUM)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_who_swallows_a_pill_after_the_first_fault_that_was_written_before_it_was_fenced_for_nothing():
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
     log = Log(two).baseline().ready(1).write(9, A, lun="pill").fault(9.5, "clock-step", B, cost=Impact())
-    finding = log.off(10, B, "sysrq").end(60).finding(HEALTHY)
+    finding = log.off(10, B, "sysrq").end(60).check(HEALTHY)
     assert finding.verdict is FAIL, finding.reason
 
 
@@ -202,5 +202,5 @@ def test_who_swallows_a_pill_after_the_first_fault_that_was_written_before_it_wa
 ])
 def test_a_quorum_device_has_one_vote(what, build, verdict):
     log = build(Log(topology(policy="qdevice", algorithm="ffsplit")).baseline().ready(1))
-    finding = log.end(60).finding(QUORUM)
+    finding = log.end(60).check(QUORUM)
     assert finding.verdict is verdict, finding.reason

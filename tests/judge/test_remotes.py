@@ -116,7 +116,7 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
      Verdict.PASS),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verdict):
-    finding = build().end(60).finding("no service without quorum")
+    finding = build().end(60).check("no service without quorum")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -157,7 +157,7 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").costs(load_to
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     """Nobody misses it in a membership: it is in none."""
-    finding = build().end(400).finding("lost member is fenced")
+    finding = build().end(400).check("lost member is fenced")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -168,5 +168,5 @@ def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
 ], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
 def test_a_service_has_to_leave_a_remote_node_that_is_off_once_that_is_given_up(given_up, verdict):
     night = Night(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
-    finding = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).recovered_s(40).finding("standby takes over")
+    finding = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).recovered_s(40).check("standby takes over")
     assert finding.verdict is verdict, finding.reason

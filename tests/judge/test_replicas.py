@@ -56,7 +56,7 @@ def disk(made: Log, t: float, what: str, replication: str = "Off") -> Log:
     ("the first of a new cluster", 12, lambda made: disk(disk(made, 5, "Inconsistent"), 9, "UpToDate"), "PASS"),
 ])
 def test_a_stale_replica_that_is_taken_for_good_has_a_history_of_its_own(what, ready, build, verdict):
-    finding = build(log().ready(ready)).end(20).finding("no split brain")
+    finding = build(log().ready(ready)).end(20).check("no split brain")
     assert finding.verdict.name == verdict, finding.reason
 
 
@@ -66,35 +66,35 @@ def test_a_stale_replica_that_is_taken_for_good_has_a_history_of_its_own(what, r
 def test_one_primary_after_the_other():
     made = role(role(role(role(log(), 0.1, ONE, "Primary"), 0.1, OTHER, "Secondary"), 5, ONE, "Secondary"), 6, OTHER,
                 "Primary")
-    finding = made.end(9).finding("single writer")
+    finding = made.end(9).check("single writer")
     assert finding.verdict is Verdict.PASS and "r0: node1, node2" in finding.reason
 
 
 def test_a_primary_that_lost_its_power_is_none():
     made = role(log(), 0.1, ONE, "Primary").off(5, ONE)
-    assert role(made, 5.5, OTHER, "Primary").end(9).finding("single writer").verdict is Verdict.PASS
+    assert role(made, 5.5, OTHER, "Primary").end(9).check("single writer").verdict is Verdict.PASS
 
 
 def test_two_primaries_at_once():
     made = role(role(log(), 0.1, ONE, "Primary"), 6, OTHER, "Primary").end(9)
-    finding = made.finding("single writer")
+    finding = made.check("single writer")
     assert finding.verdict is Verdict.FAIL
     assert "r0 was primary on node1 and node2 at once, at 6.000 s" in finding.reason
 
 
 def test_a_paused_primary_stays_one():
     made = role(log(), 0.1, ONE, "Primary").power(4, ONE, "paused")
-    assert role(made, 6, OTHER, "Primary").end(9).finding("single writer").verdict is Verdict.FAIL
+    assert role(made, 6, OTHER, "Primary").end(9).check("single writer").verdict is Verdict.FAIL
 
 
 def test_stamps_that_leave_it_open():
     made = role(role(role(log(), 0.1, ONE, "Primary"), 5, OTHER, "Primary", late=2), 5.05, ONE, "Secondary", late=2)
-    assert made.end(9).finding("single writer").verdict is Verdict.UNKNOWN
+    assert made.end(9).check("single writer").verdict is Verdict.UNKNOWN
 
 
 def test_dual_primary_is_what_it_is_for():
     made = role(role(log(dual_primary=True), 0.1, ONE, "Primary"), 6, OTHER, "Primary").end(9)
-    assert made.finding("single writer").verdict is Verdict.PASS
+    assert made.check("single writer").verdict is Verdict.PASS
 
 
 # -- split brain ---------------------------------------------------------------------------------------------------
@@ -103,18 +103,18 @@ def test_dual_primary_is_what_it_is_for():
 @pytest.mark.parametrize("helper", ["initial-split-brain", "split-brain"])
 def test_a_split_brain(helper):
     made = log().add(5, "guest", OTHER, "drbd.helper", 0.02, resource="r0", helper=helper).end(9)
-    finding = made.finding("no split brain")
+    finding = made.check("no split brain")
     assert finding.verdict is Verdict.FAIL and "r0 had two histories when they met at 5.000 s" in finding.reason
     assert "node2" in finding.reason
 
 
 def test_other_helpers_are_no_split_brain():
     made = log().add(5, "guest", OTHER, "drbd.helper", 0.02, resource="r0", helper="fence-peer").end(9)
-    assert made.finding("no split brain").verdict is Verdict.PASS
+    assert made.check("no split brain").verdict is Verdict.PASS
 
 
 def test_without_drbd_there_is_none():
-    assert "not judged" in Log().baseline().end(9).finding("no split brain").reason
+    assert "not judged" in Log().baseline().end(9).check("no split brain").reason
 
 
 # -- what a protocol may lose --------------------------------------------------------------------------------------
@@ -131,7 +131,7 @@ def failed_over(protocol: str, kept: int = 7, power: bool = True, cut: float = 5
 
 
 def finding_of(made: Log):
-    return made.finding("no lost acknowledgement")
+    return made.check("no lost acknowledgement")
 
 
 def test_protocol_a_may_lose_the_last_ones():

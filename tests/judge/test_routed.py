@@ -36,46 +36,46 @@ def test_after_a_takeover(what, build, verdict):
     if what == "nobody asked":
         log = Log(topology()).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
         verdict = UNKNOWN
-    finding = log.end(60).finding(CHECK)
+    finding = log.end(60).check(CHECK)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_a_log_of_before_there_was_such_a_client_is_not_judged():
-    assert green().finding(CHECK).verdict is PASS
-    assert "nobody asked" in green().finding(CHECK).reason
+    assert green().check(CHECK).verdict is PASS
+    assert "nobody asked" in green().check(CHECK).reason
 
 
 def test_where_the_others_were_away_for_longer_it_has_a_moment_more_and_no_longer():
     def log():
         return (Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
                 .good(40, 60, B).routed_replies(0.1, 10, A))
-    assert log().routed_replies(10, 40.5, None).routed_replies(41, 60, B).end(60).finding(CHECK).verdict is PASS
-    assert log().routed_replies(10, 46, None).routed_replies(46, 60, B).end(60).finding(CHECK).verdict is FAIL
+    assert log().routed_replies(10, 40.5, None).routed_replies(41, 60, B).end(60).check(CHECK).verdict is PASS
+    assert log().routed_replies(10, 46, None).routed_replies(46, 60, B).end(60).check(CHECK).verdict is FAIL
 
 
 def test_where_nobody_is_served_the_others_outage_decides():
     log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
-    finding = log.routed_replies(10, 60, None).end(60).finding(CHECK)
+    finding = log.routed_replies(10, 60, None).end(60).check(CHECK)
     assert finding.verdict is PASS
     assert finding.reason == "web was away to the end, and not for them alone"  # "was back within 60.5 s", it said
-    assert log.finding("liveness at the end").verdict is FAIL
+    assert log.check("liveness at the end").verdict is FAIL
 
 
 def test_a_log_that_ends_before_the_budget_leaves_it_open():
     log = Log(topology(budget=30)).agent_settings(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
-    finding = log.routed_replies(50, 59, None).end(60).finding(CHECK)
+    finding = log.routed_replies(50, 59, None).end(60).check(CHECK)
     assert finding.verdict is UNKNOWN, finding.reason
 
 
 def test_an_outage_that_is_expected_is_no_finding():
     log = moved().routed_replies(10, 59, None)
     log.add(0.3, "scenario", None, "expect", outage="web", why="so be it")
-    assert log.end(60).finding(CHECK).verdict is PASS
+    assert log.end(60).check(CHECK).verdict is PASS
 
 
 def test_dropped_announcements_excuse_nothing():
     log = moved().fault(5, "garp-drop", service="web").routed_replies(10, 59, None)
-    assert log.end(60).finding(CHECK).verdict is FAIL
+    assert log.end(60).check(CHECK).verdict is FAIL
 
 
 def test_its_figures_stand_beside_the_others_and_change_none_of_them():
@@ -95,10 +95,10 @@ def test_what_the_host_took_leaves_it_open_and_excuses_no_more():
     def waited(log, seconds):
         return log.add(20, "host", None, "host.waited", over=9.0, seconds={B: seconds})
     late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)
-    assert waited(late, 8.0).end(60).finding(CHECK).verdict is UNKNOWN
+    assert waited(late, 8.0).end(60).check(CHECK).verdict is UNKNOWN
     late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)
-    assert waited(late, 1.0).end(60).finding(CHECK).verdict is FAIL
-    assert waited(moved().routed_replies(10, 59, None), 8.0).end(60).finding(CHECK).verdict is FAIL
+    assert waited(late, 1.0).end(60).check(CHECK).verdict is FAIL
+    assert waited(moved().routed_replies(10, 59, None), 8.0).end(60).check(CHECK).verdict is FAIL
 
 
 def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
@@ -118,4 +118,4 @@ def test_a_log_that_was_waited_for_until_an_outage_was_due_decides_it():
     log = moved(30).routed_replies(10, 60, None)
     history = build_history(log.events, log.topology)
     due_s = [matter.due_ns - history.start_ns for matter in open_matters(history, ns(31))][0] / 1e9
-    assert moved(30).routed_replies(10, due_s, None).end(due_s).finding(CHECK).verdict is FAIL
+    assert moved(30).routed_replies(10, due_s, None).end(due_s).check(CHECK).verdict is FAIL

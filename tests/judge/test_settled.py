@@ -91,12 +91,12 @@ def stood_still(log: Log) -> Log:
         for t in range(20, 60, 3)] and log, PASS),
 ])
 def test_the_membership(what, build, verdict):
-    finding = build(trio()).end(60).finding(SETTLES)
+    finding = build(trio()).end(60).check(SETTLES)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_the_reason_says_who_how_often_and_how_long_it_may_take():
-    reason = flap(fault(trio(), 10, **CUT), 12, 60).end(60).finding(SETTLES).reason
+    reason = flap(fault(trio(), 10, **CUT), 12, 60).end(60).check(SETTLES).reason
     assert C in reason and "one every 2.8 s" in reason and "within 11 s" in reason
 
 
@@ -106,11 +106,11 @@ def test_what_it_may_take_follows_the_stack():
     assert load_topology("lvs-keepalived").stack.forming_s is None
     slow = flap(fault(Log(logs.topology(3)).baseline(), 10, **CUT), 12, 60)
     slow.add(2, "scenario", None, "ready", service="web", slowdown=6.0)
-    assert slow.end(60).finding(SETTLES).verdict is PASS
+    assert slow.end(60).check(SETTLES).verdict is PASS
 
 
 def test_the_green_run_settles():
-    assert green().finding(SETTLES).verdict is PASS
+    assert green().check(SETTLES).verdict is PASS
 
 
 def silent(log: Log, begin: float, end: float, *unreachable: str) -> Log:
@@ -144,14 +144,14 @@ def told(log: Log, t: float) -> Log:
     ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
 ])
 def test_a_silent_cluster(what, build, verdict):
-    finding = build(Log().baseline().ready(2)).end(60).finding(ANSWERS)
+    finding = build(Log().baseline().ready(2)).end(60).check(ANSWERS)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_the_budget_is_the_longest_of_its_services():
     assert silent_for(logs.topology(budget=17)) == 17
     assert silent_for(load_topology("services-3")) == 30
-    assert silent(Log(logs.topology(budget=30)).baseline().ready(2), 20, 45).end(60).finding(ANSWERS).verdict is PASS
+    assert silent(Log(logs.topology(budget=30)).baseline().ready(2), 20, 45).end(60).check(ANSWERS).verdict is PASS
 
 
 def test_what_the_host_took_leaves_both_open_and_excuses_no_more():
@@ -159,8 +159,8 @@ def test_what_the_host_took_leaves_both_open_and_excuses_no_more():
         for t in range(21, 60):
             log.add(t, "host", None, "host.waited", over=1.0, seconds={A: share})
         return log
-    assert waited(flap(trio(), 20, 60), 0.9).end(60).finding(SETTLES).verdict is UNKNOWN
-    assert waited(flap(trio(), 20, 60), 0.2).end(60).finding(SETTLES).verdict is FAIL
+    assert waited(flap(trio(), 20, 60), 0.9).end(60).check(SETTLES).verdict is UNKNOWN
+    assert waited(flap(trio(), 20, 60), 0.2).end(60).check(SETTLES).verdict is FAIL
     web = [silent(Log().baseline().ready(2), 20, 45) for _ in range(2)]
-    assert waited(web[0], 0.9).end(60).finding(ANSWERS).verdict is UNKNOWN
-    assert waited(web[1], 0.2).end(60).finding(ANSWERS).verdict is FAIL
+    assert waited(web[0], 0.9).end(60).check(ANSWERS).verdict is UNKNOWN
+    assert waited(web[1], 0.2).end(60).check(ANSWERS).verdict is FAIL

@@ -128,7 +128,7 @@ def test_an_open_outage_is_waited_for_until_its_budget_is_used_up():
     assert what == "web, which does not answer"
     assert 15 < due < 16  # the budget, what it may be off, and half a second
     assert matters(log, 17) == []
-    assert log.finding("liveness at the end").verdict == "FAIL"
+    assert log.check("liveness at the end").verdict == "FAIL"
 
 
 def test_a_service_that_answers_and_takes_no_record_is_waited_for_too():

@@ -39,19 +39,19 @@ def cut(log: Log) -> Log:
      PASS),
 ])
 def test_serving_side_survives(what, build, verdict):
-    finding = build().end(300).finding(SURVIVES)
+    finding = build().end(300).check(SURVIVES)
     assert finding.verdict is verdict, finding.reason
 
 
 def test_who_served_and_was_fenced_is_named():
-    finding = shot(cut(base()), 13, A).end(60).finding(SURVIVES)
+    finding = shot(cut(base()), 13, A).end(60).check(SURVIVES)
     for word in (f"{A}, which had web, was fenced at 13.000 s", f"network-cut on {B}"):
         assert word in finding.reason
-    assert "leaves it open" in base(survivor="any").end(9).finding(SURVIVES).reason
+    assert "leaves it open" in base(survivor="any").end(9).check(SURVIVES).reason
 
 
 def test_services_on_both_sides_leave_it_open():
     log = cut(base(4, policy="qdevice"))
     assert C in log.topology.cluster_nodes
     log.vip(5, A, False).mount(5, A, False)  # nobody has it as a whole
-    assert shot(log, 13, A).end(60).finding(SURVIVES).verdict is PASS
+    assert shot(log, 13, A).end(60).check(SURVIVES).verdict is PASS

@@ -32,7 +32,7 @@ def on(log: Log, node: str, t: float = 20) -> Log:
 
 
 def judged(log: Log):
-    return log.end(60).finding(TAKES_OVER)
+    return log.end(60).check(TAKES_OVER)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [

@@ -29,7 +29,7 @@ def without_standby(cost: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
 
 def test_a_standby_that_nobody_fences():
     """Its fencing device has another password than the cluster: no client notices, until the next node is lost."""
-    finding = without_standby().end(100).finding(NAME)
+    finding = without_standby().end(100).check(NAME)
     assert finding.verdict is FAIL and finding.evidence
     for word in (A, C, "which had quorum", "from 6.000 s on", "nobody fenced it within"):
         assert word in finding.reason
@@ -52,7 +52,7 @@ def test_a_standby_that_nobody_fences():
     ("who missed it lost its quorum", lambda log: log.quorum(9, A, False, A).quorum(9, B, False, B), PASS),
 ])
 def test_what_counts_as_fenced(what, build, verdict):
-    finding = build(without_standby()).end(100).finding(NAME)
+    finding = build(without_standby()).end(100).check(NAME)
     assert finding.verdict is verdict, finding.reason
 
 
@@ -63,15 +63,15 @@ def test_what_counts_as_fenced(what, build, verdict):
     (Impact(left=frozenset({C})), PASS), (Impact(slower_s=50), PASS), (Impact(slower_s=5), FAIL)])
 def test_what_else_is_in_force_may_keep_it_from_being_fenced(cost, verdict):
     log = without_standby().fault(5.5, "something-else", id=2, cost=cost).end(100)
-    assert log.finding(NAME).verdict is verdict
+    assert log.check(NAME).verdict is verdict
 
 
 def test_what_put_it_off_is_over():
     """The time runs from when the cluster is to see to its members again."""
     log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
-    assert "from 20.000 s on, when nothing was in the way any more" in log.end(100).finding(NAME).reason
+    assert "from 20.000 s on, when nothing was in the way any more" in log.end(100).check(NAME).reason
     log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
-    assert log.bmc(80, C).off(80.1, C).end(200).finding(NAME).verdict is PASS
+    assert log.bmc(80, C).off(80.1, C).end(200).check(NAME).verdict is PASS
 
 
 @pytest.mark.parametrize(("mended", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
@@ -80,20 +80,20 @@ def test_a_device_that_is_mended_is_asked_again_unless_the_cluster_has_given_up(
     log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, cost=Impact(unfenceable=frozenset({C})))
     for t in range(refusals):
         log.bmc(7 + t, C, ok=False)
-    assert log.end(300).finding(NAME).verdict is verdict
+    assert log.end(300).check(NAME).verdict is verdict
 
 
 def test_while_fencing_is_switched_off_nobody_is_fenced():
     log, about = without_standby(), topology(3)
     log.fault(3, "fencing-off", id=2, cost=FencingOff().costs(about))
-    assert log.end(100).finding(NAME).verdict is PASS
+    assert log.end(100).check(NAME).verdict is PASS
     assert not open_matters(build_history([event for event in log.events if event.t_ns < ns(50)], about), ns(50))
 
 
 def test_who_had_stopped_its_resource_manager_in_order_is_not_fenced():
     """Pacemaker's peers have it down as expected, though corosync runs on, and don't mind when that ends."""
     log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).costs(topology(3)))
-    assert log.end(100).finding(NAME).verdict is PASS
+    assert log.end(100).check(NAME).verdict is PASS
 
 
 def test_who_gets_quorum_only_later_has_to_do_it_then():
@@ -102,17 +102,17 @@ def test_who_gets_quorum_only_later_has_to_do_it_then():
     log = Log(topology(3)).baseline().ready(1).fault(5, "power-off", B, C, cost=Impact(lost=gone))
     log.off(5.1, B, "power_off").off(5.1, C, "power_off").quorum(6, A, False, A).power(20, B, "on").agent(30, B)
     log.quorum(32, A, True, A, B).quorum(32, B, True, A, B)
-    assert log.end(90).finding(NAME).verdict is PASS
-    assert log.end(150).finding(NAME).verdict is FAIL
+    assert log.end(90).check(NAME).verdict is PASS
+    assert log.end(150).check(NAME).verdict is FAIL
     log = Log(topology(2, policy="qdevice")).baseline().ready(1).fault(5, "hang", B, cost=Impact(lost=frozenset({B})))
-    assert log.quorum(6, A, False, A).quorum(7, A, True, A).end(100).finding(NAME).verdict is FAIL
+    assert log.quorum(6, A, False, A).quorum(7, A, True, A).end(100).check(NAME).verdict is FAIL
 
 
 def test_who_is_off_has_to_fence_nobody():
     log = without_standby().fault(8, "power-off", A, B, id=2, cost=Impact(lost=frozenset({A, B})))
     for node in (A, B):
         log.off(8, node, "power_off").power(9, node, "on").agent(20, node)  # and its cluster software stays silent
-    assert log.end(200).finding(NAME).verdict is PASS
+    assert log.end(200).check(NAME).verdict is PASS
 
 
 def of_five(**cost) -> Log:
@@ -129,9 +129,9 @@ def of_five(**cost) -> Log:
 def test_several_are_fenced_one_after_the_other():
     """Pacemaker's concurrent-fencing is off by default; and who can't be fenced may keep the others waiting."""
     log = of_five().bmc(8, "rs-04", took=45).off(53, "rs-04").bmc(54, "rs-05", took=45).off(99, "rs-05")
-    assert log.end(300).finding(NAME).verdict is PASS
-    assert of_five().end(300).finding(NAME).verdict is FAIL
-    assert of_five(unfenceable=frozenset({"rs-04"})).end(300).finding(NAME).verdict is PASS
+    assert log.end(300).check(NAME).verdict is PASS
+    assert of_five().end(300).check(NAME).verdict is FAIL
+    assert of_five(unfenceable=frozenset({"rs-04"})).end(300).check(NAME).verdict is PASS
 
 
 def test_with_sbd_the_pill_is_what_is_seen_of_a_fencing():
@@ -143,9 +143,9 @@ def test_with_sbd_the_pill_is_what_is_seen_of_a_fencing():
         log = Log(parse_topology(raw, "a test")).baseline().ready(1).write(2, A).fault(5, "hang", C, cost=LOST)
         return log.power(5, C, "paused").quorum(6, A, True, A, B).quorum(6, B, True, A, B)
 
-    assert hung().end(200).finding(NAME).verdict is FAIL
-    assert hung().write(8, A, lun="pills").end(200).finding(NAME).verdict is PASS
-    assert hung().add(90, "scenario", None, "quiet").end(200).finding(NAME).verdict is PASS  # not all writes are there
+    assert hung().end(200).check(NAME).verdict is FAIL
+    assert hung().write(8, A, lun="pills").end(200).check(NAME).verdict is PASS
+    assert hung().add(90, "scenario", None, "quiet").end(200).check(NAME).verdict is PASS  # not all writes are there
 
 
 def test_a_cable_that_comes_and_goes_for_hours_is_judged_in_no_time():
@@ -159,14 +159,14 @@ def test_a_cable_that_comes_and_goes_for_hours_is_judged_in_no_time():
 
 
 def test_who_says_good_bye_is_not_fenced():
-    assert without_standby(Impact(left=frozenset({C}))).end(100).finding(NAME).verdict is PASS
+    assert without_standby(Impact(left=frozenset({C}))).end(100).check(NAME).verdict is PASS
 
 
 def test_a_log_that_begins_with_machines_that_run_tells_of_no_start():
     """Seen: a standby lost its power 0.2 s after the log began, and "on" at its beginning counted as a new start."""
     log = Log(topology(3)).baseline().ready(0.1).fault(0.2, "power-off", C, cost=LOST).off(0.2, C, "power_off")
     log.quorum(2, A, True, A, B).quorum(2, B, True, A, B).bmc(4, C, "cycle", ok=False).end(100)
-    assert log.finding(NAME).verdict is FAIL
+    assert log.check(NAME).verdict is FAIL
 
 
 @pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
@@ -178,11 +178,11 @@ def test_who_was_fenced_and_leaves_by_itself_is_not_fenced_again(again, verdict)
     if again:
         log.fault(14, "hang", C, id=2, cost=LOST)
     log.quorum(15, C, False).quorum(15, A, True, A, B).quorum(15, B, True, A, B)
-    assert log.end(150).finding(NAME).verdict is verdict
+    assert log.end(150).check(NAME).verdict is verdict
 
 
 def test_without_fencing_nobody_is():
-    finding = without_standby(fencing="none").end(100).finding(NAME)
+    finding = without_standby(fencing="none").end(100).check(NAME)
     assert finding.verdict is PASS and finding.reason.startswith("not judged")
 
 
@@ -210,5 +210,5 @@ def test_heartbeat_fences_whom_it_loses_with_its_services(lost, shot, verdict):
     log.quorum(9, left, True, left)
     if shot:
         log.bmc(10, lost).off(10.1, lost)
-    finding = log.end(100).finding(NAME)
+    finding = log.end(100).check(NAME)
     assert finding.verdict is verdict, finding.reason

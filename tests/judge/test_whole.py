@@ -22,7 +22,7 @@ def closed(log: Log | None = None, problems: list[str] | None = None, **told) ->
 
 
 def test_a_whole_cluster():
-    finding = closed().finding("whole again")
+    finding = closed().check("whole again")
     assert (finding.verdict, finding.reason) == (PASS, "the cluster was whole 1.0 s after the faults were healed")
 
 
@@ -38,12 +38,12 @@ def test_who_is_shot_for_an_old_fault_after_all_was_whole():
     """The heartbeat was back before the order to shoot went out, and nobody took it back."""
     log = closed(green())
     log.events = [event for event in log.events if event.kind != "scenario.end"]
-    finding = log.bmc(23, A).off(23.1, A).end(25).finding("whole again")
+    finding = log.bmc(23, A).off(23.1, A).end(25).check("whole again")
     assert finding.verdict is FAIL and f"lost {A} at 23.100 s, with no fault left" in finding.reason
 
 
 def test_what_an_administrator_did_is_said():
-    finding = closed(switched_on=[A], cleaned=["web-nginx_monitor_0 on rs-01: error"]).finding("whole again")
+    finding = closed(switched_on=[A], cleaned=["web-nginx_monitor_0 on rs-01: error"]).check("whole again")
     assert finding.verdict is PASS
     assert finding.reason.endswith("rs-01 was left off and switched on by hand; failures were cleaned up: "
                                    "web-nginx_monitor_0 on rs-01: error")
@@ -53,7 +53,7 @@ def test_a_fault_that_could_not_be_healed_leaves_it_open_and_hides_nothing():
     def unhealed(log: Log) -> Log:
         log.fault(20.5, "standby", B, id=7).add(21, "scenario", None, "healing", faults=["standby"])
         return log.add(21.5, "fault", None, "fault.unhealed", id=7, reason="rs-02 does not answer")
-    finding = unhealed(green()).finding("whole again")
+    finding = unhealed(green()).check("whole again")
     assert finding.verdict is UNKNOWN
     assert "the fault standby on rs-02 could not be healed: rs-02 does not answer" in finding.reason
     assert judge(unhealed(green()).events, topology()).verdict is UNKNOWN
@@ -66,11 +66,11 @@ def test_a_fault_that_could_not_be_healed_leaves_it_open_and_hides_nothing():
 def test_a_fault_that_was_healed_at_the_second_try_does_not_leave_it_open():
     log = green().fault(20.5, "standby", B, id=7, healed=21.2)
     log.add(21, "fault", None, "fault.unhealed", id=7, reason="x")
-    assert closed(log).finding("whole again").verdict is PASS
+    assert closed(log).check("whole again").verdict is PASS
 
 
 def test_a_log_that_ends_in_the_middle_of_it_leaves_it_open():
-    finding = green().add(21, "scenario", None, "healing", faults=[]).finding("whole again")
+    finding = green().add(21, "scenario", None, "healing", faults=[]).check("whole again")
     assert finding.verdict is UNKNOWN and "is not told" in finding.reason
 
 
@@ -78,7 +78,7 @@ def test_a_log_that_ends_in_the_middle_of_it_leaves_it_open():
     (green(), "the log was closed before anything was healed"),
     (green().add(22, "scenario", None, "whole", skipped="the run was FAIL before (steps)"), "the run was FAIL before")])
 def test_where_it_was_not_asked_for_that_is_said(log, why):
-    finding = log.finding("whole again")
+    finding = log.check("whole again")
     assert finding.verdict is PASS and finding.reason.startswith(f"not asked for: {why}")
 
 
@@ -187,4 +187,4 @@ def test_the_longest_counts():
     (lambda log: log.off(20.2, B, "reset").power(20.5, B, "on"), PASS)])
 def test_who_can_not_write_to_its_disk_is_no_standby(since, verdict):
     log = green().add(20, "storage", B, "scsi.key", lun="www", registered=False, writes=False, preempted=True)
-    assert closed(since(log)).finding("whole again").verdict is verdict
+    assert closed(since(log)).check("whole again").verdict is verdict

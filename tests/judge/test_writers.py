@@ -12,7 +12,7 @@ CHECK = "single writer"
 
 
 def red(log: Log, *words: str) -> None:
-    finding = log.finding(CHECK)
+    finding = log.check(CHECK)
     assert finding.verdict is Verdict.FAIL, finding.reason
     assert finding.at_ns is not None and finding.evidence
     for word in words:
@@ -20,7 +20,7 @@ def red(log: Log, *words: str) -> None:
 
 
 def fine(log: Log) -> None:
-    finding = log.finding(CHECK)
+    finding = log.check(CHECK)
     assert finding.verdict is Verdict.PASS, finding.reason
 
 
@@ -30,7 +30,7 @@ def both() -> Log:
 
 
 def test_without_a_write_nothing_is_judged():
-    finding = green().finding(CHECK)
+    finding = green().check(CHECK)
     assert finding.verdict is Verdict.PASS
     assert "not judged" in finding.reason
 
@@ -38,7 +38,7 @@ def test_without_a_write_nothing_is_judged():
 def test_a_fenced_node_and_its_heir():
     log = green().write(1, A).write(6.9, A, 20, 0.1).write(8.95, B).write(9.3, B, 40, 0.1).write(20, B)
     fine(log)
-    assert "62 writes" not in log.finding(CHECK).reason and "63 writes" in log.finding(CHECK).reason
+    assert "62 writes" not in log.check(CHECK).reason and "63 writes" in log.check(CHECK).reason
 
 
 def test_writes_by_turns():
@@ -114,7 +114,7 @@ def test_unmounting_that_writes_while_the_next_does():
 
 def test_an_agent_that_was_not_heard_leaves_it_open():
     log = Log().baseline().ready(1).ticks(0.1, 12, A, B).ticks(18, 25, A, B).write(15, B).end(25)
-    finding = log.finding(CHECK)
+    finding = log.check(CHECK)
     assert finding.verdict is Verdict.UNKNOWN
     assert "not heard" in finding.reason
 
@@ -136,9 +136,9 @@ def test_who_dies_while_it_mounts_was_the_only_writer_if_nobody_else_had_it():
 def test_who_dies_while_it_mounts_and_another_may_have_had_it():
     base = Log().baseline().ready(1).ticks(0.1, 7, A).ticks(0.1, 9, B).write(6, A).write(9.2, B).off(9.3, B)
     # what it unmounts it may still write
-    assert base.mount(7, A, False).end(25).finding(CHECK).verdict is Verdict.UNKNOWN
+    assert base.mount(7, A, False).end(25).check(CHECK).verdict is Verdict.UNKNOWN
     both = dies_while_it_mounts().power(7.5, A, "on").write(9.5, A).off(9.6, A).end(25)
-    assert both.finding(CHECK).verdict is Verdict.UNKNOWN
+    assert both.check(CHECK).verdict is Verdict.UNKNOWN
 
 
 def test_a_clean_move_there_and_back():
@@ -149,7 +149,7 @@ def test_a_clean_move_there_and_back():
 
 def test_an_expected_break_that_did_not_come():
     log = green().write(1, A).expect_break(CHECK)
-    assert log.finding(CHECK).verdict is Verdict.FAIL
+    assert log.check(CHECK).verdict is Verdict.FAIL
 
 
 @pytest.mark.parametrize("lun", ["scratch"])
@@ -175,7 +175,7 @@ def fenced_from_the_disk() -> Log:
 def test_who_was_fenced_from_the_disk_does_no_harm_with_its_mount():
     log = fenced_from_the_disk().write(10, A).end(25)
     for check in (CHECK, "single mount", "fence before takeover", "fenced only for cause", "one fault, one fencing"):
-        assert log.finding(check).verdict is Verdict.PASS, (check, log.finding(check).reason)
+        assert log.check(check).verdict is Verdict.PASS, (check, log.check(check).reason)
 
 
 @pytest.mark.parametrize("harm", [
@@ -184,8 +184,8 @@ def test_who_was_fenced_from_the_disk_does_no_harm_with_its_mount():
                         preempted=False).write(13, A)])                      # the target forgot the reservation
 def test_unless_it_may_write_there_again(harm):
     log = harm(fenced_from_the_disk()).write(14, B).end(25)
-    assert log.finding(CHECK).verdict is Verdict.FAIL
-    assert log.finding("single mount").verdict is Verdict.FAIL
+    assert log.check(CHECK).verdict is Verdict.FAIL
+    assert log.check("single mount").verdict is Verdict.FAIL
 
 
 def test_a_key_that_was_never_taken_away_makes_no_node_safe():
@@ -193,15 +193,15 @@ def test_a_key_that_was_never_taken_away_makes_no_node_safe():
     keyed(0.1, log, A, True)
     keyed(0.1, log, B, True)
     log.mount(9, B).write(9.1, B).write(10, A).end(25)
-    assert log.finding(CHECK).verdict is Verdict.FAIL
-    assert log.finding("fence before takeover").verdict is Verdict.FAIL
+    assert log.check(CHECK).verdict is Verdict.FAIL
+    assert log.check("fence before takeover").verdict is Verdict.FAIL
 
 
 def test_the_disk_is_all_that_is_taken_from_it():
     """What clients ask is not: two nodes have the address."""
     log = fenced_from_the_disk().vip(9.5, B).arp(9.52, B, "gratuitous").end(25)
-    assert log.finding("single VIP owner").verdict is Verdict.FAIL
-    finding = log.finding("fence before takeover")
+    assert log.check("single VIP owner").verdict is Verdict.FAIL
+    finding = log.check("fence before takeover")
     assert finding.verdict is Verdict.FAIL and VIP in finding.reason
 
 
@@ -209,13 +209,13 @@ def test_a_node_that_was_switched_off_and_has_a_new_key_has_no_old_mount():
     log = fenced_from_the_disk().off(7.1, A).power(8, A, "on").agent(8.5, A)
     log = keyed(20, log, A, True).ticks(20, 25, A).end(25)
     for check in ("fence before takeover", "single mount", "one instance"):
-        assert log.finding(check).verdict is Verdict.PASS, (check, log.finding(check).reason)
+        assert log.check(check).verdict is Verdict.PASS, (check, log.check(check).reason)
 
 
 def test_a_level_of_two_devices_is_one_fencing():
     log = fenced_from_the_disk().bmc(7.5, A, "off").off(7.6, A).end(25)
-    assert log.finding("one fault, one fencing").verdict is Verdict.PASS
-    assert log.finding("one fault, one fencing").reason.startswith("1 fencings")
+    assert log.check("one fault, one fencing").verdict is Verdict.PASS
+    assert log.check("one fault, one fencing").reason.startswith("1 fencings")
 
 
 def test_a_key_that_is_taken_without_a_reason_is_a_fencing_without_one():
@@ -223,4 +223,4 @@ def test_a_key_that_is_taken_without_a_reason_is_a_fencing_without_one():
     keyed(0.1, log, A, True)
     log.fault(3, "cpu-overload", B, cost=Impact())
     keyed(7, log, A, False, preempted=True).end(25)
-    assert log.finding("fenced only for cause").verdict is Verdict.FAIL
+    assert log.check("fenced only for cause").verdict is Verdict.FAIL

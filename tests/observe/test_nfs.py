@@ -158,6 +158,6 @@ def test_two_writers_of_one_export_are_found():
     def log():
         return logs.Log(about).mount(0, logs.A, fstype="nfs4").ticks(0, 30, logs.A, logs.B)
     apart = log().write(5, logs.A).mount(9, logs.A, False).mount(10, logs.B, fstype="nfs4").write(11, logs.B).end(30)
-    assert apart.finding("single writer").verdict is Verdict.PASS
+    assert apart.check("single writer").verdict is Verdict.PASS
     both = log().write(5, logs.A).mount(10, logs.B, fstype="nfs4").write(11, logs.B).write(12, logs.A).end(30)
-    assert both.finding("single writer").verdict is Verdict.FAIL
+    assert both.check("single writer").verdict is Verdict.FAIL

@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
-from fenceline.scenario.anchors import MOMENTS, Anchored, moment
+from fenceline.scenario.anchors import ANCHOR_EVENTS, AnchoredAction, anchor_predicate
 from tests.clocks import World
 
 
@@ -19,7 +19,7 @@ def log():
 
 
 def anchored(log, action=lambda: None, delay=0.0, words="fencing starts"):
-    return Anchored(log, moment(words, lambda role: role.removeprefix("node ")), delay, action, "then this")
+    return AnchoredAction(log, anchor_predicate(words, lambda role: role.removeprefix("node ")), delay, action, "then this")
 
 
 def fence(log, action="off", node="rs-01", t_ns=None):
@@ -96,18 +96,18 @@ def test_every_moment_is_some_event_and_of_one_node():
         "NODE is promoted": Event(1, "agent", "rs-01", "drbd.role", {"resource": "r0", "role": "Primary"}),
         "the replica is N blocks behind": Event(1, "agent", "rs-01", "drbd.oos", {"resource": "r0", "kib": 40}),
     }
-    assert set(events) == set(MOMENTS)
+    assert set(events) == set(ANCHOR_EVENTS)
     for words, event in events.items():
-        assert moment(words.replace("NODE", "rs-01").replace(" N ", " 10 "), str)(event)
+        assert anchor_predicate(words.replace("NODE", "rs-01").replace(" N ", " 10 "), str)(event)
         if "NODE" in words:
-            assert not moment(words.replace("NODE", "rs-02"), str)(event)
+            assert not anchor_predicate(words.replace("NODE", "rs-02"), str)(event)
 
 
 def test_a_replica_that_is_not_so_far_behind():
     event = Event(1, "agent", "rs-01", "drbd.oos", {"resource": "r0", "kib": 40})
-    assert not moment("the replica is 11 blocks behind", str)(event)
+    assert not anchor_predicate("the replica is 11 blocks behind", str)(event)
 
 
 def test_no_such_moment():
     with pytest.raises(FaultError, match="no moment"):
-        moment("the moon is full", str)
+        anchor_predicate("the moon is full", str)

@@ -19,7 +19,7 @@ from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.scenario.closing import become_whole, settle, undecided_without
+from fenceline.scenario.ending import heal_and_recover, settle, reason_to_skip_recovery
 from tests.fakes import make_cluster
 from tests.judge.logs import A, B, Log, green, topology
 from tests.judge.test_whole import base
@@ -96,7 +96,7 @@ def test_it_is_not_waited_beyond_the_budget(stage, kinds):
 def test_the_log_goes_on_beyond_what_was_due_by_a_clock_that_is_exact(monkeypatch):
     """Seen in virtual time: it ended in the nanosecond in which a failback was due, and that "may yet" come."""
     clock, due_ns = VirtualClock(), 30 * SECOND
-    monkeypatch.setattr("fenceline.scenario.closing.open_matters",
+    monkeypatch.setattr("fenceline.scenario.ending.open_matters",
                         lambda _, now_ns: [Matter("the return of web", due_ns)] if due_ns > now_ns else [])
     try:
         log = EventLog(clock=clock)
@@ -116,8 +116,8 @@ def test_a_service_that_stops_answering_as_its_cluster_is_whole_is_waited_for(st
             stage.clock.soon(1.0, setattr, client, "node", B)
             return True
 
-        monkeypatch.setattr("fenceline.scenario.scene.undecided_without", lambda *_: None)
-        monkeypatch.setattr("fenceline.scenario.scene.become_whole", become_whole)
+        monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
+        monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", become_whole)
         monkeypatch.setattr(stage.run, "note", lambda **_: None)
         monkeypatch.setattr(stage.run, "look_back", lambda cluster: None)
         monkeypatch.setattr(stage.run, "read_back", lambda cluster: read.append(client.node))
@@ -141,7 +141,7 @@ def test_a_service_that_stops_answering_while_the_log_is_looked_through_is_waite
                 stage.clock.sleep(5.0)
             return history
 
-        monkeypatch.setattr("fenceline.scenario.closing.build_history", look)
+        monkeypatch.setattr("fenceline.scenario.ending.build_history", look)
         settle(stage.run.log, stage.cluster.topology, stage.say, "healing")
         assert client.node == B
     assert kinds("settled")[-1]["waited_for"] == ["web, which does not answer"]
@@ -158,7 +158,7 @@ def test_a_service_that_never_comes_to_rest_does_not_hold_the_end_up_for_ever(st
             stage.clock.sleep(1.0)
             return history
 
-        monkeypatch.setattr("fenceline.scenario.closing.build_history", look)
+        monkeypatch.setattr("fenceline.scenario.ending.build_history", look)
         assert settle(stage.run.log, stage.cluster.topology, stage.say, "healing") < 120
 
 
@@ -175,9 +175,9 @@ def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
 def test_the_cluster_is_asked_until_what_only_it_can_tell_has_settled(stage, monkeypatch):
     """Who has the connection to a remote node: no event tells that it is there again."""
     begun, asked = stage.clock.now(), []
-    monkeypatch.setattr("fenceline.scenario.closing.open_matters", lambda history, now_ns: [
+    monkeypatch.setattr("fenceline.scenario.ending.open_matters", lambda history, now_ns: [
         Matter("the connection", now_ns + 10 ** 11)] if stage.clock.now() - begun < 5 else [])
-    assert settle(stage.run.log, stage.cluster.topology, stage.say, ask=lambda: asked.append(1)) < 10
+    assert settle(stage.run.log, stage.cluster.topology, stage.say, query_state=lambda: asked.append(1)) < 10
     assert len(asked) > 2
 
 
@@ -207,12 +207,12 @@ def so_far(log: Log) -> list[Event]:
 
 
 def test_a_run_that_is_good_so_far_goes_on():
-    assert undecided_without(so_far(green()), topology()) is None
+    assert reason_to_skip_recovery(so_far(green()), topology()) is None
 
 
 def test_an_expected_break_of_this_very_promise_is_still_to_come():
     for later in ("whole again", "failback"):  # seen: a service that was too sticky to go back, and nobody looked
-        assert undecided_without(so_far(green().expect_break(later)), topology()) is None
+        assert reason_to_skip_recovery(so_far(green().expect_break(later)), topology()) is None
 
 
 @pytest.mark.parametrize(("log", "why"), [
@@ -222,12 +222,12 @@ def test_an_expected_break_of_this_very_promise_is_still_to_come():
     (green().expect_break("single mount"), "the run was FAIL before (single mount)"),
     (green().add(24, "scenario", None, "broken", reason="x"), "the run was BROKEN before (evidence)")])
 def test_a_run_that_is_decided_does_not(log, why):
-    assert undecided_without(so_far(log), topology()) == why
+    assert reason_to_skip_recovery(so_far(log), topology()) == why
 
 
 def test_what_is_open_before_is_no_reason():
     log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=.001)
-    assert undecided_without(log.events, topology()) is None
+    assert reason_to_skip_recovery(log.events, topology()) is None
 
 
 # --- healed, and whole again ----------------------------------------------------------------------------------------
@@ -235,7 +235,7 @@ def test_what_is_open_before_is_no_reason():
 
 def whole(cluster) -> dict:
     """What the log tells of the end."""
-    become_whole(cluster)
+    heal_and_recover(cluster)
     found = [event.data for event in cluster.log.events() if event.kind == "whole"]
     assert len(found) == 1
     return found[0]
@@ -243,7 +243,7 @@ def whole(cluster) -> dict:
 
 @pytest.fixture
 def healthy(cluster, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.closing.configuration_digests", lambda cluster: {A: "a" * 64, B: "a" * 64})
+    monkeypatch.setattr("fenceline.scenario.ending.configuration_digests", lambda cluster: {A: "a" * 64, B: "a" * 64})
     return cluster
 
 
@@ -256,7 +256,7 @@ def test_a_cluster_to_which_nothing_happened_is_looked_at_once(healthy):
 
 def test_what_is_in_force_is_healed_first(healthy):
     healthy.faults.inject(make_fault("standby", node=B))
-    assert become_whole(healthy) is True
+    assert heal_and_recover(healthy) is True
     assert healthy.faults.active == []
     assert [event.kind for event in healthy.log.events() if event.kind in ("healing", "fault.healed", "whole")] == [
         "healing", "fault.healed", "whole"]
@@ -265,7 +265,7 @@ def test_what_is_in_force_is_healed_first(healthy):
 def test_what_can_not_be_healed_is_told_and_nothing_is_waited_for(healthy):
     healthy.faults.inject(make_fault("standby", node=B))
     healthy.stack.deaf = True
-    assert become_whole(healthy) is False
+    assert heal_and_recover(healthy) is False
     assert [event.kind for event in healthy.log.events()][-1] == "fault.unhealed"
 
 
@@ -277,7 +277,7 @@ def test_what_only_a_member_can_heal_waits_for_the_first_one(healthy, after, is_
     healthy.faults.inject(make_fault("standby", node=B))
     healthy.stack.deaf, healthy.stack.broken = True, ClusterError("no member tells")
     healthy.clock.soon(after, boots)
-    assert become_whole(healthy) is is_whole
+    assert heal_and_recover(healthy) is is_whole
     assert bool(healthy.faults.active) is not is_whole
 
 
@@ -303,7 +303,7 @@ def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, re
 
 
 def test_configurations_that_differ(healthy, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.closing.configuration_digests", lambda cluster: {A: "a" * 64, B: "b" * 64})
+    monkeypatch.setattr("fenceline.scenario.ending.configuration_digests", lambda cluster: {A: "a" * 64, B: "b" * 64})
     assert whole(healthy)["problems"] == [
         "the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"]
 
@@ -415,9 +415,9 @@ def test_one_that_was_let_in_again_is_not(reserved):
 def ending(stage, monkeypatch):
     """What the scene did at its end, with the cluster's part replaced."""
     done: list[str] = []
-    monkeypatch.setattr("fenceline.scenario.scene.settle", lambda *_, **__: done.append("settled") or 0.0)
-    monkeypatch.setattr("fenceline.scenario.scene.undecided_without", lambda *_: None)
-    monkeypatch.setattr("fenceline.scenario.scene.become_whole", lambda cluster: done.append("whole") or True)
+    monkeypatch.setattr("fenceline.scenario.context.settle", lambda *_, **__: done.append("settled") or 0.0)
+    monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
+    monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: done.append("whole") or True)
     monkeypatch.setattr(stage.run, "look_back", lambda cluster: done.append("look back"))
     monkeypatch.setattr(stage.run, "read_back", lambda cluster: done.append("read back"))
     monkeypatch.setattr(stage.run, "note", lambda **_: None)
@@ -451,14 +451,14 @@ def test_who_interrupts_waits_for_no_verdict(stage, ending, monkeypatch):
 
 
 def test_a_run_that_is_decided_is_not_healed(stage, ending, monkeypatch, kinds):
-    monkeypatch.setattr("fenceline.scenario.scene.undecided_without", lambda *_: "the run was FAIL before (steps)")
+    monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: "the run was FAIL before (steps)")
     stage.finish(None)
     assert ending == ["settled", "look back"]
     assert kinds("whole") == [{"skipped": "the run was FAIL before (steps)"}]
 
 
 def test_a_cluster_that_is_not_whole_is_not_read_again(stage, ending, monkeypatch):
-    monkeypatch.setattr("fenceline.scenario.scene.become_whole", lambda cluster: False)
+    monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: False)
     assert stage.finish(None).verdict is not Verdict.PASS
     assert ending == ["settled", "look back"] and not stage.pool._is_whole
 
@@ -466,6 +466,6 @@ def test_a_cluster_that_is_not_whole_is_not_read_again(stage, ending, monkeypatc
 def test_a_mistake_of_ours_at_the_end_makes_the_run_broken_and_costs_no_verdict(stage, ending, monkeypatch, kinds):
     def fail(cluster):
         raise ZeroDivisionError("a bug")
-    monkeypatch.setattr("fenceline.scenario.scene.become_whole", fail)
+    monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", fail)
     assert stage.finish(None) is not None
     assert kinds("broken") == [{"reason": "ZeroDivisionError: a bug"}]

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.observe.log import EventLog
-from fenceline.scenario.demands import Demands, NotInTime
+from fenceline.scenario.timed_assertions import TimedAssertions, DeadlineMissed
 from tests.clocks import FakeClock
 
 SECOND = 1_000_000_000
@@ -18,26 +18,26 @@ def log():
     return EventLog(clock=FakeClock(100 * SECOND))
 
 
-def demands(log, begin_s: float) -> Demands:
-    return Demands(log, SimpleNamespace(progress=lambda line: None), round(begin_s * SECOND))
+def demands(log, begin_s: float) -> TimedAssertions:
+    return TimedAssertions(log, SimpleNamespace(progress=lambda line: None), round(begin_s * SECOND))
 
 
 def test_an_event_in_time_is_had_and_one_before_is_none(log):
     log.record("test", None, "early", t_ns=98 * SECOND)
     wanted = log.record("test", None, "it", t_ns=99 * SECOND)
-    assert demands(log, 98.5).event(lambda event: True, 5, "it") is wanted
-    with pytest.raises(NotInTime, match="it: not within 2 s of the fault"):
-        demands(log, 98.5).event(lambda event: event.kind == "early", 2, "it")
+    assert demands(log, 98.5).expect_event(lambda event: True, 5, "it") is wanted
+    with pytest.raises(DeadlineMissed, match="it: not within 2 s of the fault"):
+        demands(log, 98.5).expect_event(lambda event: event.kind == "early", 2, "it")
 
 
 def test_one_that_came_too_late_is_said_to_have(log):
     log.record("test", None, "it", t_ns=104 * SECOND)
-    with pytest.raises(NotInTime, match="it: too late, after 5.5 s; 5 s were allowed"):
-        demands(log, 98.5).event(lambda event: True, 5, "it")
+    with pytest.raises(DeadlineMissed, match="it: too late, after 5.5 s; 5 s were allowed"):
+        demands(log, 98.5).expect_event(lambda event: True, 5, "it")
 
 
 def test_a_fault_that_is_injected_meanwhile_moves_no_deadline(stage):
-    stage.moments.fault_now()
+    stage.moments.mark_fault()
 
     def it(event):
         stage.moments.last_fault_ns += 3600 * SECOND  # as a thread that injects does

@@ -10,12 +10,12 @@ import textwrap
 import pytest
 from pytest_bdd.feature import get_feature
 
-from fenceline.scenario import otherwords
-from fenceline.scenario.features import (
-    _bare,
-    known_contexts,
-    nearest,
-    read,
+from fenceline.scenario import step_synonyms
+from fenceline.scenario.feature_checks import (
+    _without_arguments,
+    step_definitions,
+    similar_steps,
+    display_text,
     step_problems,
     tag_problems,
     title_problems,
@@ -99,11 +99,11 @@ def test_a_step_that_nobody_says(check):
     ("then", "exactly one node is fenced", "Then somebody is fenced within N seconds"),
 ])
 def test_the_nearest_sentence_comes_first(kind, text, near):
-    assert nearest(kind, text, known_contexts())[0] == near
+    assert similar_steps(kind, text, step_definitions())[0] == near
 
 
 def test_what_is_like_nothing_gets_no_proposal_but_a_way_out(tmp_path):
-    assert nearest("when", "xyzzy", known_contexts()) == []
+    assert similar_steps("when", "xyzzy", step_definitions()) == []
     path = tmp_path / "x.feature"
     path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When xyzzy\n")
     (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
@@ -111,8 +111,8 @@ def test_what_is_like_nothing_gets_no_proposal_but_a_way_out(tmp_path):
 
 
 def test_what_other_words_mean_is_a_sentence():
-    there = {_bare(read(context)) for context in known_contexts()}
-    for _, ours in otherwords._SAID:
+    there = {_without_arguments(display_text(context)) for context in step_definitions()}
+    for _, ours in step_synonyms._PARAPHRASES:
         assert {re.sub(r"\\\d", tail, ours) for tail in ("", " for X", " within X")} & there, ours
 
 
@@ -121,7 +121,7 @@ def test_what_other_words_mean_is_a_sentence():
     ("the firewall of db1 drops what comes from db2 on the heartbeat network",
      "When the firewall of node db1 drops what comes from node db2 on the heartbeat network")])
 def test_a_node_by_its_name_alone_is_told_with_what_is_missing(text, said):
-    assert nearest("when", text, known_contexts()) == [said]
+    assert similar_steps("when", text, step_definitions()) == [said]
 
 
 def test_the_nearest_stand_under_the_problem(tmp_path):

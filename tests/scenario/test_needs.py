@@ -7,8 +7,8 @@ from pytest_bdd import parsers
 
 from fenceline.core.errors import FaultError
 from fenceline.model.load import load_topology
-from fenceline.scenario.needs import _not_there, needed, needs
-from fenceline.scenario.reading import Reading
+from fenceline.scenario.step_requirements import _unknown_reference, required_capabilities, needs
+from fenceline.scenario.static_context import StaticContext
 from fenceline.stacks.capabilities import missing_capabilities_reason, capabilities_of, packet_kinds
 from fenceline.steps.words import _handed_the_scene, phrase, then
 
@@ -27,12 +27,12 @@ def problems(tmp_path):
     def collect(topology, when=CUT, then=BACK, changes=""):
         from pytest_bdd.feature import get_feature
 
-        from fenceline.scenario.features import known_contexts
-        from fenceline.scenario.needs import ability_problems
+        from fenceline.scenario.feature_checks import step_definitions
+        from fenceline.scenario.step_requirements import capability_problems
         path = tmp_path / f"f{abs(hash((topology, when, then, changes)))}.feature"
         extra = f', with\n      """\n      {changes}\n      """' if changes else ""
         path.write_text(FEATURE.format(topology=topology, when=when, then=then, with_changes=extra))
-        return list(ability_problems(path, get_feature(str(tmp_path), path.name), known_contexts()))
+        return list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
     return collect
 
 
@@ -111,7 +111,7 @@ def test_whoever_may_serve_is_asked_for(problems):
 
 
 def test_a_word_of_somebody_elses_step_may_mean_what_it_likes():
-    reading = Reading(load_topology("web-iscsi"), "web", "rs-01")
+    reading = StaticContext(load_topology("web-iscsi"), "web", "rs-01")
 
     @then(parsers.re(r"the unit (?P<service>\S+) of (?P<node>\S+) is well"))
     def theirs(scene, service, node): ...
@@ -127,7 +127,7 @@ def test_what_only_a_cluster_that_stands_can_tell_is_not_asked_for():
     def step(scene): ...
     step.understand = lambda scene, words: scene.cluster.stack.state()
     context = SimpleNamespace(step_func=step, parser=SimpleNamespace(parse_arguments=lambda text: {}))
-    assert _not_there(context, "x", [Reading(load_topology("web-iscsi"), "web", "rs-01")]) is None
+    assert _unknown_reference(context, "x", [StaticContext(load_topology("web-iscsi"), "web", "rs-01")]) is None
 
 
 @pytest.mark.parametrize("when", [
@@ -173,12 +173,12 @@ def test_a_row_that_can_not_be_had_is_refused_and_not_skipped(tmp_path):
     from pytest_bdd.feature import get_feature
 
     from fenceline.model.load import load_topology
-    from fenceline.scenario.features import known_contexts
-    from fenceline.scenario.needs import ability_problems
+    from fenceline.scenario.feature_checks import step_definitions
+    from fenceline.scenario.step_requirements import capability_problems
     farm = next(iter(load_topology("gfs2-iscsi").services))
     path = tmp_path / "farm.feature"
     path.write_text("Feature: f\n" + FARM.replace("farm", farm))
-    found = list(ability_problems(path, get_feature(str(tmp_path), path.name), known_contexts()))
+    found = list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
     assert [word for line in found for word in ("process web", f"failover {farm}", "has no service 'web'")
             if word in line] == ["process web", f"failover {farm}", "has no service 'web'"]
     assert not any("web-iscsi" in line for line in found)
@@ -206,4 +206,4 @@ def test_a_need_may_stand_above_the_sentence_or_below_it(above):
     pattern = phrase("it is time for lunch")
     needs("quorum")(then(pattern)(lunch)) if above else then(pattern)(needs("quorum")(lunch))
     context = SimpleNamespace(step_func=_handed_the_scene(lunch), parser=pattern)
-    assert needed(context, "it is time for lunch") == ("quorum",)
+    assert required_capabilities(context, "it is time for lunch") == ("quorum",)

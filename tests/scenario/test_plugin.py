@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.scenario.shown import go_on_unless_interrupted
+from fenceline.scenario.result_output import reraise_interrupt
 from tests.clocks import PATIENCE, eventually
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -23,7 +23,7 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 CONFTEST = """
 import json, pathlib, pytest
 from pytest_bdd import given, then, when, parsers
-import fenceline.report.timeline, fenceline.scenario.closing, fenceline.scenario.pool, fenceline.scenario.run
+import fenceline.report.timeline, fenceline.scenario.ending, fenceline.scenario.pool, fenceline.scenario.run
 from fenceline.core.errors import ClusterError, FaultError, HostError
 from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
 from tests.clocks import World
@@ -54,8 +54,8 @@ def judge(events, topology):
 
 fenceline.scenario.pool.Cluster = make
 fenceline.scenario.pool.make_clock = lambda *_: World()
-fenceline.scenario.run.judge = fenceline.scenario.closing.judge = judge
-fenceline.scenario.closing.configuration_digests = lambda cluster: {}
+fenceline.scenario.run.judge = fenceline.scenario.ending.judge = judge
+fenceline.scenario.ending.configuration_digests = lambda cluster: {}
 fenceline.report.timeline._can_write_text = lambda: False  # no PNG, which takes longer than all the rest
 
 @pytest.fixture
@@ -263,11 +263,11 @@ def test_what_can_not_be_shown_is_judged_all_the_same(run):
 def test_an_interrupt_that_broke_a_lock_ends_the_session_all_the_same():
     """As Python tells it when Ctrl-C comes between a lock's two halves."""
     error = RuntimeError("release unlocked lock")
-    go_on_unless_interrupted(error)
+    reraise_interrupt(error)
     error.__context__ = ValueError()
     error.__context__.__context__ = KeyboardInterrupt()
     with pytest.raises(KeyboardInterrupt):
-        go_on_unless_interrupted(error)
+        reraise_interrupt(error)
 
 
 @pytest.mark.parametrize("verdict", ["unknown", "invalid", "broken"])

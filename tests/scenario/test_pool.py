@@ -12,7 +12,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
 from fenceline.scenario import pool as pool_module
-from fenceline.scenario.pool import ClusterPool, prepare
+from fenceline.scenario.pool import ClusterPool, reset_placement
 from tests.clocks import World
 from tests.fakes import FakeCluster
 
@@ -79,7 +79,7 @@ def test_a_world_that_is_to_be_the_same_again_is_used_once(world, monkeypatch):
 
 
 def test_it_is_kept_all_the_same_for_who_asks_for_that(world, monkeypatch):
-    world.pool = ClusterPool(OPTIONS, world.pool.progress, reuse_worlds=True)
+    world.pool = ClusterPool(OPTIONS, world.pool.progress, reuse_simulations=True)
     first = world.acquire()
     monkeypatch.setattr(type(world.pool.log.clock), "is_repeatable", True)
     world.pool.release(first)
@@ -197,13 +197,13 @@ def test_close_may_be_repeated(world):
 
 
 def test_a_service_at_home_is_left_alone(cluster):
-    prepare(cluster)
+    reset_placement(cluster)
     assert cluster.stack.calls == []
 
 
 def test_a_service_goes_home(cluster):
     cluster.owners["web"] = "rs-02"
-    prepare(cluster)
+    reset_placement(cluster)
     assert cluster.stack.calls == ["move web rs-01", "clear_moves web"]
     assert cluster.owners["web"] == "rs-01" and not cluster.stack.moves
 
@@ -224,7 +224,7 @@ def test_a_moving_service_is_waited_for_by_its_client_and_the_cluster_is_asked_o
         return wait_for(predicate, within, what, since_ns)
     monkeypatch.setattr(cluster.log, "wait_for", wait)
     monkeypatch.setattr(cluster.stack, "state", lambda *a, **k: (asked.append(bool(cluster.stack.moves)), state())[1])
-    prepare(cluster)
+    reset_placement(cluster)
     assert cluster.stack.calls == ["move web rs-01", "clear_moves web"]
     assert looked == ["web to answer", "rs-01 to answer for web"]
     assert asked.count(True) == 1  # while it moved
@@ -244,13 +244,13 @@ def test_a_service_that_does_not_go_home(cluster):
     cluster.owners["web"] = "rs-02"
     cluster.stack.deaf = True
     with pytest.raises(ClusterError, match="web to move home to rs-01"):
-        prepare(cluster)
+        reset_placement(cluster)
 
 
 def test_a_cluster_that_is_not_whole_is_not_prepared(cluster):
     cluster.answering["web"] = False
     with pytest.raises(ClusterError, match="web does not answer"):
-        prepare(cluster)
+        reset_placement(cluster)
     assert cluster.stack.calls == []
 
 

@@ -97,7 +97,7 @@ def test_what_fails_when_looking_back_costs_no_verdict(run):
     def fail():
         raise HostError("tcpdump survives SIGKILL for 3 s: pids 4711")
     run.begin(logs.topology(), {})
-    run.look_back(SimpleNamespace(append_client=SimpleNamespace(services=()), capture=SimpleNamespace(stop=fail)))
+    run.collect_final_evidence(SimpleNamespace(append_client=SimpleNamespace(services=()), capture=SimpleNamespace(stop=fail)))
     judgement = run.end()
     assert judgement.verdict is Verdict.BROKEN and "tcpdump survives" in judgement.reason
 

@@ -10,8 +10,8 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.event import Event
-from fenceline.scenario.anchors import moment
-from fenceline.scenario.swept import Span, arm, is_swept
+from fenceline.scenario.anchors import anchor_predicate
+from fenceline.scenario.sweep_step import SweepRange, arm_sweep, is_swept
 from tests.scenario.test_plugin import CONFTEST, session
 
 S = 10**9
@@ -21,7 +21,7 @@ COURSE = [Event(1 * S, "x", "a", "bmc.request", {"action": "off"}), Event(2 * S,
 
 
 def span(first="fencing starts", last="the other has the VIP", since_ns=0, most=0):
-    return Span(*(moment(words, lambda name: "b") for words in (first, last)), (first, last), since_ns, most)
+    return SweepRange(*(anchor_predicate(words, lambda name: "b") for words in (first, last)), (first, last), since_ns, most)
 
 
 def test_the_points_are_those_of_the_course_between_the_moments():
@@ -35,16 +35,16 @@ def test_a_moment_that_did_not_come_is_told():
     with pytest.raises(FaultError, match="'the other boots' did not come"):
         span(last="the other boots").points(COURSE)
     with pytest.raises(FaultError, match="nothing happened between"):
-        Span(lambda event: event.kind == "tick", lambda event: event.kind == "tick", ("a", "b"), 0, 0).points(COURSE)
+        SweepRange(lambda event: event.kind == "tick", lambda event: event.kind == "tick", ("a", "b"), 0, 0).points(COURSE)
 
 
 def test_only_in_a_time_that_can_be_had_again_and_only_once():
     scene = SimpleNamespace(clock=SimpleNamespace(is_repeatable=False), span=None)
     with pytest.raises(ClusterError, match="only machines in virtual time"):
-        arm(scene, "fencing starts", "fencing starts", 0, print, "it")
+        arm_sweep(scene, "fencing starts", "fencing starts", 0, print, "it")
     scene = SimpleNamespace(clock=SimpleNamespace(is_repeatable=True), span=span())
     with pytest.raises(ClusterError, match="only one sentence"):
-        arm(scene, "fencing starts", "fencing starts", 0, print, "it")
+        arm_sweep(scene, "fencing starts", "fencing starts", 0, print, "it")
 
 
 STEPS = CONFTEST + """

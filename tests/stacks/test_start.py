@@ -4,7 +4,7 @@ import pytest
 
 from fenceline.guest.seed import Seed
 from fenceline.model.load import TopologyError, load_with_overrides
-from fenceline.scenario.needs import topology_of
+from fenceline.scenario.step_requirements import topology_of
 from fenceline.stacks.base import make_stack
 from tests.fakes import SimpleNamespace
 

@@ -88,11 +88,11 @@ def test_written_again(farm):
 def test_written_again_after_a_fault_was_healed(farm):
     """The loss was before that; what was written before the healing is no going on."""
     lose(farm, 3)
-    farm.moments.fault_now()
+    farm.moments.mark_fault()
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
     write(farm, A)
     green(cluster_fs.written_again, farm, "web", FIRST, "5")
-    farm.moments.fault_now()
+    farm.moments.mark_fault()
     farm.run.log.record("fault", None, "fault.begin", {"id": 1, "fault": "x", "targets": [], "params": {}})
     write(farm, A)
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="rs-01 to lose another node: not within")
@@ -100,7 +100,7 @@ def test_written_again_after_a_fault_was_healed(farm):
 
 def test_what_is_written_again_after_fencing_by_hand(farm):
     lose(farm, 2)
-    farm.moments.fault_now()
+    farm.moments.mark_fault()
     farm.run.log.record("fault", None, "fault.begin", {"id": 2, "fault": "manual-fencing", "targets": [B],
                                                        "params": {}})
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")

@@ -16,12 +16,12 @@ A, B = "the active node", "the standby"
 def cut(stage):
     """The cable of the standby was pulled a moment ago."""
     log = stage.run.log
-    stage.moments.step_begins("when")
-    stage.moments.fault_now()
+    stage.moments.mark_step_start("when")
+    stage.moments.mark_fault()
     log.record("fault", None, "fault.begin", {"id": 1, "fault": "network-cut", "targets": ["rs-02"], "params": {},
                                               "cost": {"lost": ["rs-02"]}})
     log.record("fault", None, "fault.injected", {"id": 1})
-    stage.moments.step_begins("then")
+    stage.moments.mark_step_start("then")
     return stage
 
 

@@ -11,7 +11,7 @@ from pytest_bdd.steps import step_function_context_registry
 
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.machines.protocol import Power
-from fenceline.scenario.features import step_problems, title_problems
+from fenceline.scenario.feature_checks import step_problems, title_problems
 from fenceline.steps import (
     faults,  # noqa: F401 - their sentences are said here
     given,
@@ -299,7 +299,7 @@ def test_a_second_standby_is_one(tmp_path):
         assert [scene.node(words) for words in ("the active node", "the standby", "the second standby")] == [
             "node1", "node2", "node3"]
         cluster.owners["webservice"] = "node2"
-        scene._assign(cluster.topology, "webservice")
+        scene._assign_roles(cluster.topology, "webservice")
         assert [scene.node(words) for words in ("the active node", "the standby")] == ["node2", "node1"]
         assert cluster.machines["node1"].power() is Power.ON
 

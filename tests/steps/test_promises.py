@@ -81,7 +81,7 @@ def test_what_the_next_moment_decides_is_waited_for(judged):
 def test_promise_broken(judged):
     def broken_after(seconds: float, log: logs.Log):
         scene = judged(log)
-        scene.moments.last_fault_ns = scene.judge.finding("single mount").at_ns - int(seconds * 1e9)
+        scene.moments.last_fault_ns = scene.judge.check("single mount").at_ns - int(seconds * 1e9)
         return scene
     planted = BROKEN["single mount"][0]
     green(then.promise_broken, broken_after(0.1, planted()), "single mount", SOON)

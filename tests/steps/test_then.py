@@ -8,7 +8,7 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Undec
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_with_overrides, load_topology
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.demands import NotInTime
+from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.steps import then
 from fenceline.steps import then_directors as directors
 from tests.fakes import make_cluster, make_scene
@@ -337,7 +337,7 @@ def test_what_a_scenario_waits_for_and_does_not_get_makes_it_invalid(stage, say)
     with pytest.raises(FaultError, match="waited .* for the moon"):
         stage.await_event(lambda event: event.kind == "moon", 0.1, "the moon")
     say(None, "scenario.end")
-    evidence = stage.judge.finding("evidence")
+    evidence = stage.judge.check("evidence")
     assert evidence.verdict is Verdict.INVALID
     assert "awaited" in [event["data"].get("fault") for event in evidence.evidence]
     assert [event.data["reason"] for event in stage.run.log.events() if event.kind == "fault.unconfirmed"] == [
@@ -347,4 +347,4 @@ def test_what_a_scenario_waits_for_and_does_not_get_makes_it_invalid(stage, say)
 
 
 def test_a_promise_about_time_is_a_failed_assertion():
-    assert issubclass(NotInTime, AssertionError)
+    assert issubclass(DeadlineMissed, AssertionError)

@@ -8,26 +8,26 @@ from tests.steps.colours import SOON, A, B, fault_was, green, red
 
 def test_who_was_fenced_before_the_cable_was_in_again_was_fenced(stage, say):
     """Seen: a heartbeat that is cut for 3 s, and PASS for "nobody is fenced", as only what came after that counted."""
-    stage.moments.step_begins("when")
+    stage.moments.mark_step_start("when")
     say("rs-01", "power.off", why="fence")
-    stage.moments.fault_now()  # healed by the same sentence
-    stage.moments.step_begins("when")
-    stage.moments.fault_now()
-    stage.moments.step_begins("then")
+    stage.moments.mark_fault()  # healed by the same sentence
+    stage.moments.mark_step_start("when")
+    stage.moments.mark_fault()
+    stage.moments.mark_step_start("then")
     red(then.nobody_fenced, stage, match="a node was fenced")
     red(then.nobody_fenced_for, stage, SOON, match="a node was fenced")
     red(then.is_not_fenced, stage, A, SOON, match="rs-01 was fenced")
-    stage.moments.step_begins("when")
-    stage.moments.fault_now()
-    stage.moments.step_begins("then")
+    stage.moments.mark_step_start("when")
+    stage.moments.mark_fault()
+    stage.moments.mark_step_start("then")
     green(then.nobody_fenced, stage)
 
 
 def test_one_that_is_fenced_while_the_cable_is_cut_for_a_moment_is_fenced_in_time(stage, say):
-    stage.moments.step_begins("when")
+    stage.moments.mark_step_start("when")
     say("rs-01", "power.off", why="fence")
-    stage.moments.fault_now()
-    stage.moments.step_begins("then")
+    stage.moments.mark_fault()
+    stage.moments.mark_step_start("then")
     green(then.is_fenced, stage, A, SOON)
     red(then.is_fenced, stage, B, SOON)
     green(then.somebody_fenced, stage, SOON)
@@ -38,11 +38,11 @@ def test_somebody_is_fenced(stage):
 
 
 def test_what_a_when_waited_for_is_no_objection(stage, say):
-    stage.moments.step_begins("when")
+    stage.moments.mark_step_start("when")
     say("rs-01", "power.off", why="fence")
-    stage.moments.was_awaited()
-    stage.moments.fault_now()
-    stage.moments.step_begins("then")
+    stage.moments.mark_awaited()
+    stage.moments.mark_fault()
+    stage.moments.mark_step_start("then")
     green(then.nobody_fenced, stage)
 
 

@@ -120,4 +120,4 @@ def test_nobody_serves(stage, monkeypatch):
     with pytest.raises(FaultError, match="runs on no node"):
         stage.node("the node that serves now")
     stage.run.log.record("scenario", None, "scenario.end", {})
-    assert stage.judge.finding("evidence").verdict is Verdict.INVALID
+    assert stage.judge.check("evidence").verdict is Verdict.INVALID

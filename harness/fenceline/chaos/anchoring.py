@@ -9,7 +9,7 @@ from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.outcome import Outcome
 from fenceline.judge.verdict import load_run
 from fenceline.model.load import TopologyError
-from fenceline.scenario.anchors import moment
+from fenceline.scenario.anchors import anchor_predicate
 
 #: An earlier moment is considered unrelated to the action.
 _MAX_DISTANCE_S = 3.0
@@ -32,7 +32,7 @@ def moments_before(outcome: Outcome, number: int, service: str | None = None) ->
         return []
     recent = []
     for candidate in failover_moments(topology, service or next(iter(topology.services))):
-        predicate = moment(candidate.text, lambda text: text.removeprefix("node "))
+        predicate = anchor_predicate(candidate.text, lambda text: text.removeprefix("node "))
         # An anchored action waits for the first occurrence of its moment.
         first = next((event for event in events if event.t_ns >= schedule_start.t_ns and predicate(event)), None)
         if first is not None and 0 <= hit.t_ns - first.t_ns <= _MAX_DISTANCE_S * 1e9:

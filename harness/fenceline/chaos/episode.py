@@ -25,7 +25,7 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.context import ScenarioContext
 
 
 def title_of(schedule: Schedule) -> str:
@@ -104,13 +104,13 @@ class EpisodeRunner:
             context.cluster.guest_logs.collect(context.run.folder / "logs")
         problems = self.pool.release(context.cluster, judgement)
         if problems:
-            context.say("the cluster did not recover and was removed: " + "; ".join(problems))
+            context.progress("the cluster did not recover and was removed: " + "; ".join(problems))
 
     def _report(self, context: ScenarioContext, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> None:
         """Write the run's report and add it to the history. An error here must not lose the verdict."""
         from fenceline.report import history
         from fenceline.report.html import write_run_page
-        context.say(f"verdict {judgement.verdict}: {judgement.reason}")
+        context.progress(f"verdict {judgement.verdict}: {judgement.reason}")
         try:
             write_run_page(context.run.folder)
             if self.history is not None:
@@ -119,7 +119,7 @@ class EpisodeRunner:
                     begun = json.loads((context.run.folder / "run.json").read_text())["begun"]
                     ChaosHistory(db).learn(schedule, outcome, begun)
         except Exception as problem:
-            context.say(f"the run's report could not be written: {problem!r}")
+            context.progress(f"the run's report could not be written: {problem!r}")
 
 
 def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:

@@ -31,8 +31,8 @@ from fenceline.core.project import current_project
 from fenceline.faults import ActiveFault, make_fault
 from fenceline.faults.requirements import unmet_requirements, local_environment
 from fenceline.model.event import Event
-from fenceline.scenario.anchors import Anchored, moment
-from fenceline.scenario.scene import ScenarioContext
+from fenceline.scenario.anchors import AnchoredAction, anchor_predicate
+from fenceline.scenario.context import ScenarioContext
 
 #: How long the last actions may take to end. Healing may have to wait for a boot, and be repeated. Emulated machines
 #: get longer.
@@ -82,7 +82,7 @@ class ScheduleExecutor:
         with self._lock:
             self.tracker = track_states(log.events(), self.context.cluster.topology)
             log.listeners.append(self._on_event)
-        armed: list[Anchored] = []
+        armed: list[AnchoredAction] = []
         threads: list[Task] = []
         try:
             for number, action in enumerate(schedule.actions):
@@ -100,7 +100,7 @@ class ScheduleExecutor:
             with contextlib.suppress(ValueError):
                 log.listeners.remove(self._on_event)
         log.record("scenario", None, "chaos.end", {"course": self.tracker.states})
-        self.context.moments.fault_now()
+        self.context.moments.mark_fault()
         return self.tracker
 
     def _on_event(self, event: Event) -> None:
@@ -115,11 +115,11 @@ class ScheduleExecutor:
                 self._execute_guarded(number, action)
         return Task(self.context.clock, run, str(action))
 
-    def _arm(self, number: int, action: Action) -> Anchored:
-        return Anchored(self.context.run.log, moment(action.after, self._resolve_node), action.delay,
+    def _arm(self, number: int, action: Action) -> AnchoredAction:
+        return AnchoredAction(self.context.run.log, anchor_predicate(action.after, self._resolve_node), action.delay,
                         lambda: self._execute_guarded(number, action), str(action))
 
-    def _wait(self, threads: list[Task], armed: list[Anchored], start_ns: int) -> None:
+    def _wait(self, threads: list[Task], armed: list[AnchoredAction], start_ns: int) -> None:
         """Wait until all actions are done, or the schedule's length is over."""
         def remaining_s() -> float:
             return max(0.0, self.schedule.length - (self.context.clock.now_ns() - start_ns) / 1e9)
@@ -131,7 +131,7 @@ class ScheduleExecutor:
         if self.schedule.stays:
             self.context.clock.sleep(remaining_s())
 
-    def _stop(self, threads: list[Task], armed: list[Anchored]) -> None:
+    def _stop(self, threads: list[Task], armed: list[AnchoredAction]) -> None:
         cluster = self.context.cluster
         extra_times_s = [active.fault.heals_within(cluster) for active in cluster.faults.active
                 if hasattr(active.fault, "heals_within")]
@@ -160,7 +160,7 @@ class ScheduleExecutor:
         if fault is None:
             self.context.run.log.record("scenario", None, "chaos.skipped", {
                 "number": number, "fault": action.fault, "reason": reason})
-            self.context.say(f"  {action.fault}: skipped: {reason}")
+            self.context.progress(f"  {action.fault}: skipped: {reason}")
             return
         active = self._inject(number, action, fault)
         if active is None:
@@ -174,7 +174,7 @@ class ScheduleExecutor:
         try:
             self.context.cluster.faults.heal(active)
         except FencelineError as error:  # It is logged, and healing is tried again at the end.
-            self.context.say(f"  {action.fault}: not healed yet: {error.message}")
+            self.context.progress(f"  {action.fault}: not healed yet: {error.message}")
 
     def _prepare(self, action: Action) -> tuple[Any | None, str]:
         """Return (the fault of ``action`` with its roles resolved, ""), or (None, why it is skipped)."""
@@ -214,11 +214,11 @@ class ScheduleExecutor:
         faults = self.context.cluster.faults
         earlier_ids = [active.id for active in faults.active]
         self._record_hit(number, action, fault)
-        self.context.say(f"  {action.fault} {' '.join(fault.targets)}".rstrip())
+        self.context.progress(f"  {action.fault} {' '.join(fault.targets)}".rstrip())
         try:
             active = faults.inject(fault, generated=True)
         except FaultError as error:
-            self.context.say(f"  {error.message}")
+            self.context.progress(f"  {error.message}")
             for leftover in [candidate for candidate in faults.active if candidate.id not in earlier_ids and candidate.fault is fault]:
                 with contextlib.suppress(FencelineError):  # It is logged, and healing is tried again at the end.
                     faults.heal(leftover)

@@ -29,7 +29,7 @@ def episode_runner(folder: Path, project: Project, driver: str, uri: str | None,
 
     def unsupported_reason(fault: str) -> str | None:
         return next(iter(unmet_requirements([fault], host)), None)
-    pool = ClusterPool(ClusterOptions(driver, uri), Progress(log_progress), reuse_worlds=reuse_worlds)
+    pool = ClusterPool(ClusterOptions(driver, uri), Progress(log_progress), reuse_simulations=reuse_worlds)
     try:
         yield EpisodeRunner(pool, folder, project.topologies, unsupported_reason, history)
     finally:

@@ -35,8 +35,8 @@ from fenceline.model.load import check_executable, check_paths, find_topology, i
 from fenceline.model.strict import SingleLine, Strict
 from fenceline.model.topology import Topology
 from fenceline.model.units import Duration
-from fenceline.scenario.anchors import moment
-from fenceline.scenario.roles import roles
+from fenceline.scenario.anchors import anchor_predicate
+from fenceline.scenario.roles import assign_roles
 
 #: The role of the node that is active when the action is executed.
 ACTIVE_NODE_NOW = "the node that serves now"
@@ -240,7 +240,7 @@ def resolve_roles(fault: str, parameters: Mapping[str, Any], node_of: Callable[[
 def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
     """Yield a line for each action of ``schedule`` that does not fit ``topology``."""
     service = service_of(topology, schedule.service)
-    node_by_role = roles(topology, service, topology.preferred_nodes(service)[0])
+    node_by_role = assign_roles(topology, service, topology.preferred_nodes(service)[0])
 
     def node_of(text: str) -> str:
         if text == ACTIVE_NODE_NOW:
@@ -258,7 +258,7 @@ def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
             if reason:
                 yield f"actions.{number}: {reason}"
             if action.after is not None:
-                moment(action.after, node_of)
+                anchor_predicate(action.after, node_of)
         except FencelineError as error:
             yield f"actions.{number}: {error.message}"
 

@@ -14,7 +14,7 @@ from fenceline.faults import FAULTS, make_fault
 from fenceline.faults.parameters import NETWORK, NameList, types_of
 from fenceline.faults.step_text import StepText
 from fenceline.model.topology import Topology
-from fenceline.scenario.roles import roles
+from fenceline.scenario.roles import assign_roles
 
 #: The maximum number of placeholder combinations that are tried for one step.
 _MAX_COMBINATIONS = 4096
@@ -38,7 +38,7 @@ class StepWriter:
         self.topology, self.service = topology, service
         preferred = topology.preferred_nodes(service)
         is_home_known = topology.services[service].domain.ordered and topology.services[service].active == "one"
-        node_by_role = roles(topology, service, preferred[0]) if is_home_known else {}
+        node_by_role = assign_roles(topology, service, preferred[0]) if is_home_known else {}
         self._role_of: dict[str, str] = {}
         for role, node in node_by_role.items():
             self._role_of.setdefault(node, role)

@@ -22,8 +22,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import load_run
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.scenario.anchors import Predicate, moment
-from fenceline.scenario.points import JUST_AFTER, between, spread
+from fenceline.scenario.anchors import Predicate, anchor_predicate
+from fenceline.scenario.injection_points import ACTION_DELAY_S, points_between, sample_evenly
 
 #: As a node parameter of the second fault, this means every cluster node in turn.
 EACH = "each"
@@ -97,11 +97,11 @@ def points(events: Sequence[Event], first: str | None, last: str | None) -> list
              next((event.t_ns for event in events if event.kind == "fault.injected"), schedule_start.t_ns))
     stop_ns = _first_occurrence_ns(events, start_ns, last) if last else end_ns
     return [Point(number, (event.t_ns - schedule_start.t_ns) / 1e9, f"{event.kind} {event.node or ''}".strip())
-            for number, event in between(events, start_ns, stop_ns)]
+            for number, event in points_between(events, start_ns, stop_ns)]
 
 
 def _predicate(text: str) -> Predicate:
-    return moment(text, lambda name: name.removeprefix("node "))
+    return anchor_predicate(text, lambda name: name.removeprefix("node "))
 
 
 def _first_occurrence_ns(events: Iterable[Event], since_ns: int, text: str) -> int:
@@ -153,7 +153,7 @@ class Sweep(Campaign):
 
 def second_action(plan: SweepPlan, point: Point, parameters: dict[str, Any]) -> Action:
     """Return the action that injects the second fault just after ``point``."""
-    return Action.model_validate({"fault": plan.second_fault, "with": parameters, "at": round(point.at_s + JUST_AFTER, 9),
+    return Action.model_validate({"fault": plan.second_fault, "with": parameters, "at": round(point.at_s + ACTION_DELAY_S, 9),
                                   "for": plan.duration_s})
 
 
@@ -171,7 +171,7 @@ def cases_of(plan: SweepPlan, outcome: Outcome, topology: Topology) -> tuple[lis
     if not all_points:
         raise SweepError("nothing happens between these moments, so there is no point for a second fault")
     parameter_sets = variants(plan, topology)
-    chosen = spread(all_points, max(1, plan.max_runs // len(parameter_sets)) if plan.max_runs else 0)
+    chosen = sample_evenly(all_points, max(1, plan.max_runs // len(parameter_sets)) if plan.max_runs else 0)
     return all_points, [(point, parameters) for point in chosen for parameters in parameter_sets]
 
 

@@ -129,7 +129,7 @@ class Supervisor:
                 self.topology, self.log, self.run.folder / "consoles", self.spec, self._pipe.progress
             )
             self._cluster.up()
-            self.run.watch(self._cluster)
+            self.run.start_captures(self._cluster)
             self._is_building = False
         except BaseException as error:
             self._is_building = False
@@ -177,7 +177,7 @@ class Supervisor:
         has_lock = self._fault_lock.acquire(timeout=_FAULT_TIMEOUT_S)
         try:
             # Judge first, so that our own shutdown is not taken for a crash.
-            self.run.look_back(self._cluster)
+            self.run.collect_final_evidence(self._cluster)
             self._judgement = self.run.end()
             if self._judgement.verdict is not Verdict.PASS and self._by_request:
                 self._cluster.guest_logs.collect(self.run.folder / "logs")

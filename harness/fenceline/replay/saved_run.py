@@ -20,7 +20,7 @@ from fenceline.model.host_access import image_paths, is_inside, named_folders
 from fenceline.model.load import check_executable, check_paths, load_run_topology
 from fenceline.model.run_folder import MAX_EVENT_LOG_BYTES, read_run_facts, read_run_file, run_file
 from fenceline.scenario.options import FEATURES_INI
-from fenceline.scenario.run import played_with
+from fenceline.scenario.run import software_fingerprint
 
 
 class NotReplayableError(FencelineError):
@@ -85,7 +85,7 @@ def differences(saved: SavedRun) -> list[str]:
         TopologyError: If the run's topology cannot be read.
     """
     current, recorded = map(_versions, (
-        played_with(saved.driver, load_run_topology(saved.folder)), saved.facts))
+        software_fingerprint(saved.driver, load_run_topology(saved.folder)), saved.facts))
     remedies = {"code": "Fenceline's own code: check out the version that made the run",
            "kernel": "the virtual machines' kernel: check out its recipe, then run fenceline kernel build",
            "image": "the guest image: check out its recipe, then run fenceline image build; or the run used --deb"}

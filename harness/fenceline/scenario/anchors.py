@@ -1,7 +1,7 @@
-"""Faults that wait for a moment: "200 ms after fencing starts", "when the standby starts to mount".
+"""Actions that are anchored to an event: "200 ms after fencing starts", "when the standby starts to mount".
 
-An anchored action is armed before what it waits for happens. It then runs in a thread of its own, so long after the
-event as asked. One whose moment never came, or that failed, leaves its trace in the log: the run is INVALID.
+An anchored action is armed before its event happens. It then runs in its own thread, after the requested delay. If the
+event never comes or the action fails, the log records that and the run is INVALID.
 """
 
 from __future__ import annotations
@@ -20,75 +20,76 @@ from fenceline.observe.log import EventLog
 Predicate = Callable[[Event], bool]
 
 
-def _of(kind: str, **data: Any) -> Callable[[str | None], Predicate]:
+def _event_of_kind(kind: str, **data: Any) -> Callable[[str | None], Predicate]:
     return lambda node: is_event(kind, node, **data)
 
 
-def _asked_to_fence(node: str | None) -> Predicate:
+def _fencing_requested(node: str | None) -> Predicate:
     return lambda event: (event.kind == "bmc.request" and event.data.get("action") in CUTTING
                           and (node is None or event.node == node))
 
 
-#: What may be waited for, in words, and the predicate for a node (None: any) or a count.
-MOMENTS: dict[str, Callable[[str | None], Predicate]] = {
-    "fencing starts": _asked_to_fence,
-    "NODE is about to be fenced": _asked_to_fence,
+#: The text of each anchor event, and a function that makes its predicate from a node (None: any node) or a count.
+ANCHOR_EVENTS: dict[str, Callable[[str | None], Predicate]] = {
+    "fencing starts": _fencing_requested,
+    "NODE is about to be fenced": _fencing_requested,
     "NODE has been fenced": lambda node: lambda event: is_fencing(event) and node in (None, event.node),
-    "NODE starts to mount": _of("write"),  # the superblock and the journal are written before the mount is there
-    "NODE has mounted": _of("mount", mounted=True),
-    "NODE has the VIP": _of("address", present=True),
-    "NODE loses quorum": _of("quorum", quorate=False),
-    "NODE boots": _of("agent.start"),
-    "NODE is promoted": _of("drbd.role", role="Primary"),
-    "the replica is N blocks behind": lambda count: behind(int(count)),
+    # the superblock and the journal are written before the mount appears
+    "NODE starts to mount": _event_of_kind("write"),
+    "NODE has mounted": _event_of_kind("mount", mounted=True),
+    "NODE has the VIP": _event_of_kind("address", present=True),
+    "NODE loses quorum": _event_of_kind("quorum", quorate=False),
+    "NODE boots": _event_of_kind("agent.start"),
+    "NODE is promoted": _event_of_kind("drbd.role", role="Primary"),
+    "the replica is N blocks behind": lambda count: replica_behind(int(count)),
 }
 
 
-def behind(blocks: int) -> Predicate:
-    """A replica of DRBD lacks at least so many ``blocks`` of 4 KiB."""
+def replica_behind(blocks: int) -> Predicate:
+    """Return a predicate for a DRBD replica that is at least ``blocks`` of 4 KiB out of sync."""
     return lambda event: event.kind == "drbd.oos" and event.data["kib"] >= 4 * blocks
 
 
-def moment(words: str, node_of: Callable[[str], str]) -> Predicate:
-    """The predicate of a moment in words; ``node_of`` gives the node that a role means.
+def anchor_predicate(text: str, node_of: Callable[[str], str]) -> Predicate:
+    """Return the predicate of the anchor event ``text``. ``node_of`` resolves a role to a node.
 
     Raises:
-        FaultError: there is no such moment.
+        FaultError: If ``text`` matches none of ``ANCHOR_EVENTS``.
     """
-    for pattern, predicate in MOMENTS.items():
-        known = re.escape(pattern).replace("NODE", "(?P<node>.+?)").replace(r"\ N\ ", r"\ (?P<count>\d+)\ ")
-        match = re.fullmatch(known, words)
+    for pattern, predicate in ANCHOR_EVENTS.items():
+        regex = re.escape(pattern).replace("NODE", "(?P<node>.+?)").replace(r"\ N\ ", r"\ (?P<count>\d+)\ ")
+        match = re.fullmatch(regex, text)
         if match:
-            found = match.groupdict()
-            return predicate(node_of(found["node"]) if "node" in found else found.get("count"))
-    raise FaultError(f"{words!r} is no moment that can be waited for; there are {', '.join(MOMENTS)}")
+            groups = match.groupdict()
+            return predicate(node_of(groups["node"]) if "node" in groups else groups.get("count"))
+    raise FaultError(f"{text!r} is not an event that a step can wait for; there are {', '.join(ANCHOR_EVENTS)}")
 
 
-class Anchored:
-    """``action``, to be run ``delay`` s after the next event that satisfies ``predicate``; ``what`` says which."""
+class AnchoredAction:
+    """Runs ``action`` ``delay`` seconds after the next event that satisfies ``predicate``. ``what`` describes it."""
 
     def __init__(self, log: EventLog, predicate: Predicate, delay: float, action: Callable[[], Any],
                  what: str) -> None:
         self.what = what
         self._log, self._predicate, self._delay, self._action = log, predicate, delay, action
-        self._since = self._log.clock.now_ns()
+        self._armed_ns = self._log.clock.now_ns()
         self._lock = threading.Lock()
         self._thread: threading.Thread | None = None
         self._done = Flag(log.clock)
-        self._is_over = False
+        self._is_disarmed = False
         self.problem: str | None = None
         log.listeners.append(self._listen)
 
     def _listen(self, event: Event) -> None:
-        if event.t_ns < self._since or not self._predicate(event):
+        if event.t_ns < self._armed_ns or not self._predicate(event):
             return
         with self._lock:
-            if self._thread is not None or self._is_over:
+            if self._thread is not None or self._is_disarmed:
                 return
             self._thread = self._log.clock.thread(lambda: self._run(event), self.what)
 
     def _run(self, event: Event) -> None:
-        # counted from the event, not from when it was told
+        # the delay counts from the event's timestamp, not from its arrival
         self._log.clock.sleep(self._delay - (self._log.clock.now_ns() - event.t_ns) / 1e9)
         after = (self._log.clock.now_ns() - event.t_ns) / 1e9
         self._log.record("fault", event.node, "anchor", {"what": self.what, "after_s": round(after, 4),
@@ -97,28 +98,31 @@ class Anchored:
             self._action()
         except FencelineError as error:
             self.problem = error.message
-        except Exception as error:  # a step's own mistake must not vanish with its thread
+        except Exception as error:  # a bug in a step must not vanish with its thread
             self.problem = repr(error)
         finally:
             self._done.set()
 
     def wait(self, within: float) -> None:
-        """Waits until the action has been done.
+        """Wait until the action has finished.
 
         Raises:
-            FaultError: its moment did not come, it did not end within ``within`` s, or it failed.
+            FaultError: If the action failed, or did not start or finish within ``within`` seconds.
         """
         if not self._done.wait(within):
-            state = "did not end" if self._thread is not None else "was not done: its moment did not come"
+            state = "did not end" if self._thread is not None else "did not run: its event did not occur"
             raise FaultError(f"{self.what}: {state} within {within:g} s")
         if self.problem:
             raise FaultError(f"{self.what}: {self.problem}")
 
     def disarm(self, within: float = 60.0) -> str | None:
-        """No longer waits for its moment; lets what has begun end, for at most ``within`` s. Returns what did not come
-        to its end, in words; None where it did."""
+        """Stop waiting for the event, and give a started action ``within`` seconds to finish.
+
+        Returns:
+            None if the action succeeded, otherwise a message that says why not.
+        """
         with self._lock:
-            self._is_over = True
+            self._is_disarmed = True
         if self._listen in self._log.listeners:
             self._log.listeners.remove(self._listen)
         try:
@@ -128,7 +132,7 @@ class Anchored:
         return None
 
     def end(self) -> None:
-        """As ``disarm``; what was never done, or failed, is told in the log as a fault that took no effect."""
+        """Disarm the action. If it never ran or failed, record it in the log as a fault that had no effect."""
         problem = self.disarm()
         if problem is not None:
             name = f"anchored: {self.what}"
@@ -138,34 +142,34 @@ class Anchored:
 
 
 class Anchors:
-    """What a scenario puts off to moments of its ``log``; ``node_of`` gives the node that a role means."""
+    """The anchored actions of a scenario. ``node_of`` resolves a role to a node."""
 
     def __init__(self, log: EventLog, node_of: Callable[[str], str]) -> None:
         self._log, self._node_of = log, node_of
-        self._anchored: list[Anchored] = []
+        self._actions: list[AnchoredAction] = []
 
-    def after(self, words: str, delay: float, action: Callable[[], Any], what: str) -> None:
-        """Has ``action`` done ``delay`` seconds after the moment that ``words`` mean: one of ``MOMENTS``.
+    def after(self, text: str, delay: float, action: Callable[[], Any], what: str) -> None:
+        """Run ``action`` ``delay`` seconds after the event ``text``, which matches one of ``ANCHOR_EVENTS``.
 
         Raises:
-            FaultError: there is no such moment.
+            FaultError: If there is no such anchor event.
         """
-        self.after_event(moment(words, self._node_of), delay, action, what)
+        self.after_event(anchor_predicate(text, self._node_of), delay, action, what)
 
     def after_event(self, predicate: Predicate, delay: float, action: Callable[[], Any], what: str) -> None:
-        """As ``after``, from the next event that ``predicate`` is true of."""
-        self._anchored.append(Anchored(self._log, predicate, delay, action, what))
+        """Run ``action`` ``delay`` seconds after the next event that satisfies ``predicate``."""
+        self._actions.append(AnchoredAction(self._log, predicate, delay, action, what))
 
     def wait(self, within: float) -> None:
-        """Waits until all of it has been done, each within so many seconds.
+        """Wait at most ``within`` seconds for each action to finish.
 
         Raises:
-            FaultError: something was not, or failed.
+            FaultError: If an action failed or did not finish.
         """
-        for anchored in self._anchored:
+        for anchored in self._actions:
             anchored.wait(within)
 
     def end(self) -> None:
-        """The scenario is over: what was never done, or failed, is told in the log."""
-        for anchored in self._anchored:
+        """End the scenario's actions, and record in the log those that never ran or failed."""
+        for anchored in self._actions:
             anchored.end()

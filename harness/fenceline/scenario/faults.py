@@ -1,4 +1,4 @@
-"""The faults of a scenario: injected and healed by their names."""
+"""Inject and heal the faults of a scenario by name."""
 
 from __future__ import annotations
 
@@ -10,82 +10,85 @@ from fenceline.faults import FAULTS, ActiveFault, duration_of, make_fault
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.timeline.impairment import impairment_timeline
 
-#: Who is lost is found out anew after so long (ns).
-_LOST_FOR_NS = 300_000_000
+#: Nanoseconds for which the set of lost nodes is cached.
+_LOST_CACHE_NS = 300_000_000
 
 
 class ScenarioFaults:
-    """The faults of ``scene``. What is waited for later counts from the last one that was injected or healed."""
+    """The faults of a scenario. Later steps count their deadlines from the last injection or healing."""
 
     def __init__(self, context: Any) -> None:
-        self._scene = context
+        self._context = context
         self._lost: frozenset[str] = frozenset()
         self._lost_ns = 0
 
     def inject(self, name: str, **parameters: Any) -> ActiveFault:
-        """Injects a fault and waits for its confirmation."""
+        """Inject a fault and wait for its confirmation."""
         fault = make_fault(name, **parameters)
-        self._scene.moments.fault_now()
-        return self._scene.cluster.faults.inject(fault)
+        self._context.moments.mark_fault()
+        return self._context.cluster.faults.inject(fault)
 
     def heal(self, name: str, **parameters: Any) -> None:
-        """Heals the faults in force that are called ``name`` and have these ``parameters``.
+        """Heal the active faults that are called ``name`` and have these ``parameters``.
 
         Raises:
-            ClusterError: there is none.
+            ClusterError: If there is none.
         """
         self.heal_any([(name, parameters)])
 
     def heal_any(self, wanted: Sequence[tuple[str, Mapping[str, Any]]]) -> None:
-        """Heals the faults in force that are one of those ``wanted``, each by name and parameters; where there is none,
-        what else its class can undo so (``heal_other``).
+        """Heal the active faults that match any (name, parameters) in ``wanted``.
+
+        If none matches, let the fault's class undo a matching condition that it did not inject (``heal_other``).
 
         Raises:
-            ClusterError: there is nothing.
+            ClusterError: If there is nothing to heal.
         """
-        cluster = self._scene.cluster
+        cluster = self._context.cluster
         chosen = [active for name, parameters in wanted for active in cluster.faults.in_force(name)
                   if all(getattr(active.fault, key) == value for key, value in parameters.items())]
         if not chosen and not any(hasattr(FAULTS[name], "heal_other")
                                   and FAULTS[name].heal_other(cluster, **parameters)
                                   for name, parameters in wanted):
-            raise ClusterError(f"no fault {' or '.join(name for name, _ in wanted)} is in force that could be healed")
+            raise ClusterError(f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal")
         for active in chosen:
             cluster.faults.heal(active)
-        self._scene.moments.fault_now()
+        self._context.moments.mark_fault()
 
     def heal_all(self) -> None:
-        """Heals every fault.
+        """Heal every fault.
 
         Raises:
-            ClusterError: some could not be healed.
+            ClusterError: If a fault could not be healed.
         """
-        problems = self._scene.cluster.faults.heal_all()
+        problems = self._context.cluster.faults.heal_all()
         if problems:
             raise ClusterError("could not be healed: " + "; ".join(problems))
-        self._scene.moments.fault_now()
+        self._context.moments.mark_fault()
 
-    def await_over(self) -> None:
-        """Waits until the faults in force that end by themselves have ended, and heals what they leave.
+    def wait_for_timed_faults(self) -> None:
+        """Wait until the active faults that have a duration have ended, and heal what they leave behind.
 
         Raises:
-            ClusterError: none is in force that ends by itself.
-            FencelineError: one could not be healed.
+            ClusterError: If no active fault has a duration.
+            FencelineError: If a fault could not be healed.
         """
-        cluster = self._scene.cluster
+        cluster = self._context.cluster
         timed = [active for active in cluster.faults.active if duration_of(active.fault) is not None]
         if not timed:
-            raise ClusterError("no fault is in force that ends by itself")
+            raise ClusterError("no active fault ends by itself")
         for active in timed:
             cluster.clock.sleep(duration_of(active.fault) - (cluster.clock.now_ns() - active.begun_ns) / 1e9)
             cluster.faults.heal(active)
-        self._scene.moments.fault_now()
+        self._context.moments.mark_fault()
 
     def is_lost(self, node: str | None) -> bool:
-        """Whether ``node`` is lost now, by the costs of the faults in force: it may not serve. Where all are, nobody
-        can be told apart."""
-        log, topology = self._scene.run.log, self._scene.cluster.topology
-        if log.clock.now_ns() - self._lost_ns > _LOST_FOR_NS:  # asked for every answer of a client
+        """Return whether the impacts of the active faults make ``node`` lost, so that it must not serve.
+
+        If all nodes are lost, none counts as lost, because they cannot be told apart.
+        """
+        log, topology = self._context.run.log, self._context.cluster.topology
+        if log.clock.now_ns() - self._lost_ns > _LOST_CACHE_NS:  # this is called for every reply
             lost = impairment_timeline(build_history(log.events(), topology))[-1][1].impact.lost
             self._lost = lost if set(topology.cluster_nodes) - lost else frozenset()
             self._lost_ns = log.clock.now_ns()

@@ -1,4 +1,4 @@
-"""Names that the plugin, pytest's view of a feature file and the checks of its text have in common."""
+"""Names that the plugin, the feature collector and the feature checks share."""
 
 from __future__ import annotations
 
@@ -6,17 +6,17 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-#: The marker and the tag of a scenario that is run more than once.
+#: The marker and the tag pattern of a scenario that runs more than once.
 REPEAT, REPEAT_TAG = "repeat", r"repeat\(([1-9][0-9]{0,3})\)"
-#: The fixture that every step for machines takes.
-SCENE = "fenceline_scene"
+#: The fixture that every Fenceline step takes. It provides the ``ScenarioContext``.
+CONTEXT_FIXTURE = "fenceline_scene"
 
 
-def row_of(item: Any) -> Mapping[str, str]:
-    """The row of its Examples table that pytest's ``item`` plays; empty where its scenario has none."""
+def example_row(item: Any) -> Mapping[str, str]:
+    """Return the Examples row that pytest's ``item`` runs, or {} if its scenario has no examples."""
     return getattr(getattr(item, "callspec", None), "params", {}).get("_pytest_bdd_example") or {}
 
 
 def slug(text: str) -> str:
-    """``text`` as a part of a name in Python; two titles with the same one would hide each other."""
+    """Return ``text`` as part of a Python name. Two titles with the same slug would hide each other."""
     return re.sub(r"\W+", "_", text.lower()).strip("_")

@@ -1,4 +1,4 @@
-"""Clusters between scenarios: reused while they are certainly whole, rebuilt when in doubt."""
+"""Keep a cluster between scenarios. It is reused if it is certainly healthy, and rebuilt if in doubt."""
 
 from __future__ import annotations
 
@@ -19,66 +19,71 @@ from fenceline.observe.log import EventLog
 
 
 class ClusterPool:
-    """At most one standing cluster: machines of two would compete for the CPUs and blur each other's figures.
+    """Holds at most one running cluster. Two would compete for CPUs and distort each other's measurements.
 
-    It is kept from scenario to scenario if ``reuse`` says so; in a world that is the same again from its seed only if
-    ``reuse_worlds`` does, as it no longer is then.
+    ``reuse`` keeps a real-time cluster between scenarios. ``reuse_simulations`` keeps one in virtual time, whose runs
+    are then no longer reproducible from their seeds.
     """
 
     def __init__(self, options: ClusterOptions, progress: Progress, reuse: bool = True,
-                 reuse_worlds: bool = False) -> None:
+                 reuse_simulations: bool = False) -> None:
         self._options = options
         self.progress = progress
-        self._reuse, self._reuse_worlds = reuse, reuse_worlds
+        self._reuse, self._reuse_simulations = reuse, reuse_simulations
         self._cluster: Cluster | None = None
         self.log = EventLog()
-        self._is_whole = False
+        self._is_healthy = False
         self.built = 0
         self.reused = 0
 
     @property
     def cluster(self) -> Cluster | None:
-        """The one that stands, or is just being built."""
+        """The cluster that is running or being built."""
         return self._cluster
 
     def acquire(self, topology: Topology, begin: Callable[[], None], consoles: Path, seed: int = 0) -> Cluster:
-        """A whole cluster of ``topology``, in a world of ``seed`` where it has one of its own. ``begin`` switches
-        ``log`` to the scenario's own segment: before a new cluster is built, so that its bring-up is judged too, or
-        when an old one is ready to be used again.
+        """Return a healthy cluster of ``topology``, reused or newly built.
+
+        Args:
+            topology: The cluster to provide.
+            begin: Switches ``log`` to the scenario's segment. It is called before a new cluster is built, so that the
+                bring-up is judged too, or once a reused cluster is ready.
+            consoles: The folder for the console logs.
+            seed: The seed of a new simulation.
 
         Raises:
-            FencelineError: none could be built.
+            FencelineError: If no cluster could be built.
         """
         kept = self._cluster
         if kept is not None and dump_topology(kept.topology) == dump_topology(topology):
             try:
                 self.log.switch(None)
-                with self.progress.step(f"{topology.name}: made ready again"):
-                    if not self._is_whole:
+                with self.progress.step(f"{topology.name}: preparing the cluster for reuse"):
+                    if not self._is_healthy:
                         kept.waits.members(kept.boot_deadline)
                         kept.waits.cleaned_up()
-                    prepare(kept)
-                self._is_whole = False
+                    reset_placement(kept)
+                self._is_healthy = False
                 begin()
                 kept.baseline()
                 kept.guest_logs.link_consoles(consoles)
                 self.reused += 1
-                self.progress(f"{topology.name}: reused, as it is whole")
+                self.progress(f"{topology.name}: reused, because it is healthy")
                 return kept
             except FencelineError as error:
-                self.progress(f"{topology.name}: rebuilt, as {error.message}")
+                self.progress(f"{topology.name}: rebuilding the cluster, because it cannot be reused: {error.message}")
         self.close()
-        self._is_whole = False
+        self._is_healthy = False
         self.log.clock = make_clock(self._options.driver, self._options.uri, seed)
         begin()
         cluster = self._cluster = Cluster(topology, self.log, consoles, self._options, self.progress)
         cluster.faults = FaultControl(cluster)
         try:
             cluster.up()
-            # one that had trouble while it formed may be whole, and its service elsewhere
+            # after trouble while forming, a healthy cluster may run a service on another node
             if any(cluster.services.owner(name) != topology.preferred_nodes(name)[0]
-                   for name, service in topology.services.items() if has_home(service)):
-                prepare(cluster)
+                   for name, service in topology.services.items() if has_preferred_node(service)):
+                reset_placement(cluster)
         except BaseException:
             self._cluster = None
             cluster.down()
@@ -86,17 +91,20 @@ class ClusterPool:
         self.built += 1
         return cluster
 
-    def found_whole(self, cluster: Cluster) -> None:
-        """``cluster`` was whole when its scenario ended: it need not be waited for again."""
-        self._is_whole = cluster is self._cluster
+    def mark_healthy(self, cluster: Cluster) -> None:
+        """Note that ``cluster`` was healthy at the end of its scenario, which shortens the wait before reuse."""
+        self._is_healthy = cluster is self._cluster
 
     def release(self, cluster: Cluster, judgement: Judgement | None = None) -> list[str]:
-        """Heals what is in force and keeps ``cluster``; returns what could not be healed, and keeps nothing then.
+        """Heal the active faults, and keep ``cluster`` for the next scenario if that is safe.
 
-        Nor is anything kept where ``judgement`` says that a promise was broken, expected or not: a disk that
-        two nodes wrote to looks whole and isn't; nor where a node was upgraded, or a line of ``rc_local`` may
-        have failed. Whether what is kept becomes whole is waited for when it is asked for again: the next
-        scenario may want another topology, and its own cluster sooner.
+        The cluster is taken down if a fault could not be healed, a node was upgraded, or an ``rc_local`` command may
+        have failed. It is also taken down if ``judgement`` shows a violation, expected or not: a disk that two nodes
+        wrote to looks healthy but is not. Recovery is awaited only in ``acquire``, because the next scenario may need
+        another topology.
+
+        Returns:
+            A message for each fault that could not be healed.
         """
         self.log.switch(None)
         if judgement is not None and not judgement.is_clean and not (judgement.proved_nothing and not any(
@@ -104,13 +112,13 @@ class ClusterPool:
             self.close()
             return []
         problems = cluster.faults.heal_all()
-        is_kept = self._reuse_worlds if self.log.clock.is_repeatable else self._reuse
+        is_kept = self._reuse_simulations if self.log.clock.is_repeatable else self._reuse
         if problems or not is_kept or not cluster.guests.are_as_built:
             self.close()
         return problems
 
     def close(self) -> None:
-        """Takes the standing cluster down."""
+        """Take the cluster down."""
         if self._cluster is not None:
             with uninterrupted():
                 cluster, self._cluster = self._cluster, None
@@ -119,26 +127,26 @@ class ClusterPool:
                 cluster.down()
 
 
-def prepare(cluster: Cluster) -> None:
-    """Brings every service to its most preferred node, so that each scenario begins from the same place.
+def reset_placement(cluster: Cluster) -> None:
+    """Move every service to its most preferred node, so that all scenarios start from the same placement.
 
     Raises:
-        FencelineError: the cluster isn't whole within its boot deadline.
+        FencelineError: If the cluster is not healthy within its boot deadline.
     """
     cluster.waits.healthy(cluster.boot_deadline)
     for service, settings in cluster.topology.services.items():
         home = cluster.topology.preferred_nodes(service)[0]
-        # a client tells it at once; the cluster's own view costs a guest a second, or more while it is busy
-        if has_home(settings) and cluster.services.serving(service) != home:
-            with cluster.progress.step(f"{service} goes home to {home}"):
+        # ask the client, which knows at once; querying the cluster takes a second or more
+        if has_preferred_node(settings) and cluster.services.serving(service) != home:
+            with cluster.progress.step(f"moving {service} back to {home}"):
                 cluster.stack.move(service, home)
                 cluster.services.wait_for_reply_from(service, home)
                 cluster.poll(lambda service=service, home=home: cluster.state().owner(service) == home,
-                             cluster.boot_deadline, f"{service} to move home to {home}")
+                             cluster.boot_deadline, f"{service} to move back to {home}")
                 cluster.stack.clear_moves(service)
             cluster.waits.healthy(cluster.boot_deadline)
 
 
-def has_home(service: Service) -> bool:
-    """Whether ``service`` belongs on one node rather than on the others."""
+def has_preferred_node(service: Service) -> bool:
+    """Return whether ``service`` prefers one node to the others."""
     return service.active == "one" and service.domain.ordered

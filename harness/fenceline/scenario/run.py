@@ -1,8 +1,7 @@
-"""One scenario on one cluster: its folder, its event log, its verdict.
+"""One run of a scenario on a cluster: its folder, its event log and its verdict.
 
-The folder holds all that a verdict needs and all that a person wants to see afterwards: ``run.json`` (what, where,
-which versions, seed), ``topology.yaml``, ``events.jsonl``, ``verdict.json``, ``timeline.svg``, ``consoles/``,
-``logs/``.
+The folder holds everything needed to judge and inspect the run: ``run.json`` (scenario, host, versions, seed),
+``topology.yaml``, ``events.jsonl``, ``verdict.json``, ``timeline.svg``, ``consoles/`` and ``logs/``.
 """
 
 from __future__ import annotations
@@ -30,9 +29,11 @@ from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.observe.log import EventLog
 
 
-def played_with(driver: str, topology: Topology) -> dict[str, Any]:
-    """What a run's course depends on beside its seed, as this installation has it and run.json says it: ``code``, and
-    the ``versions`` of the kernel and the image."""
+def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
+    """Return what a trace depends on besides its seed, with the keys of run.json.
+
+    These are ``code``, and the ``versions`` of this installation's kernel and image.
+    """
     image = find_image()
     return {"code": code_key(), "versions": {
         "kernel": (image and DRIVERS.find(driver).kernel(image)) or "none",
@@ -41,9 +42,15 @@ def played_with(driver: str, topology: Topology) -> dict[str, Any]:
 
 @dataclass(frozen=True)
 class RunInfo:
-    """What identifies a run. ``scenario`` its name, ``origin`` file and line or command, ``seed`` of all chance;
-    ``repetition`` which time it is, from 1, where one is repeated; ``point_ns`` the point of its course at which it is
-    played, where that is every moment (``fenceline.scenario.swept``)."""
+    """The identity of a run.
+
+    Attributes:
+        scenario: The scenario's title.
+        origin: The test id or the command that started the run.
+        seed: The seed of all randomness.
+        repetition: The number of the repetition, from 1.
+        point_ns: The injection point, for a swept scenario (``fenceline.scenario.sweep_step``).
+    """
 
     scenario: str
     origin: str
@@ -63,11 +70,11 @@ class Run:
         self.log = log
         self.topology: Topology | None = None
         self.judgement: Judgement | None = None
-        self.bursts = 0  # computations for which the host's time was charged: it may not be the same again
+        self.bursts = 0  # long computations that were charged by host time, which may make the run irreproducible
 
     @staticmethod
     def new_folder(base: Path, scenario: str) -> Path:
-        """A new folder below ``base``: time and scenario, so that a listing sorts and reads well."""
+        """Create a folder below ``base`` that is named after the time and the scenario, and return it."""
         stamp = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%f")[:-3]
         slug = re.sub(r"[^a-z0-9]+", "-", scenario.lower()).strip("-")[:60]
         folder = base / f"{stamp}-{slug}"
@@ -82,49 +89,48 @@ class Run:
                 folder = base / f"{stamp}-{slug}-{number}"
 
     def begin(self, topology: Topology, versions: dict[str, Any]) -> None:
-        """Begins the log's segment of this run and writes down what is about to be run."""
+        """Start this run's segment of the log, and write topology.yaml and run.json."""
         self.topology = topology
         self.log.switch(self.folder / "events.jsonl")
         replace_file(self.folder / "topology.yaml", dump_topology(topology))
-        # said now: a cluster that never stands is to be had again, too
-        played = played_with(self.info.driver, topology) if self.log.clock.is_repeatable else {}
-        replace_file(self.folder / "run.json", json.dumps(played | {
+        # write this now, so that a cluster that never comes up can be reproduced too
+        fingerprint = software_fingerprint(self.info.driver, topology) if self.log.clock.is_repeatable else {}
+        replace_file(self.folder / "run.json", json.dumps(fingerprint | {
             "scenario": self.info.scenario, "origin": self.info.origin, "tags": list(self.info.tags),
             "seed": self.info.seed, "driver": self.info.driver, "topology": topology.name,
             "begun": datetime.now(UTC).isoformat(timespec="seconds"),
             "host_kernel": platform.release(), "host": platform.node(),
-            "versions": versions | played.get("versions", {}), "repetition": self.info.repetition,
+            "versions": versions | fingerprint.get("versions", {}), "repetition": self.info.repetition,
             **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns})}, indent=1) + "\n")
         self.log.record("scenario", None, "scenario.begin", {
             "name": self.info.scenario, "feature": self.info.origin, "tags": list(self.info.tags),
             "seed": self.info.seed})
 
     def note(self, **facts: Any) -> None:
-        """Adds ``facts`` to run.json: what is known only when the cluster stands."""
+        """Add ``facts``, which become known during the run, to run.json."""
         path = self.folder / "run.json"
         replace_file(path, json.dumps(json.loads(path.read_text()) | facts, indent=1) + "\n")
 
-    def watch(self, cluster: Any) -> None:
-        """The cluster stands: writes down what it runs on, and begins the captures of this run."""
+    def start_captures(self, cluster: Any) -> None:
+        """Start the packet captures, and record the driver and the versions of the running ``cluster``."""
         cluster.capture.start(self.folder / "captures")
         self.note(driver_used=cluster.driver.name, versions=cluster.versions())
 
-    def look_back(self, cluster: Any) -> None:
-        """Before the end: reads back what clients were promised, and ends the captures. Where that fails, the run is
-        judged all the same, as ``broken``."""
+    def collect_final_evidence(self, cluster: Any) -> None:
+        """Read back the appended records and stop the captures. A failure makes the run BROKEN, and is not raised."""
         try:
             self.read_back(cluster)
             cluster.capture.stop()
-        except Exception as error:  # whatever it is, it must not cost the verdict
+        except Exception as error:  # no error may cost the run its verdict
             self.broken(error)
 
     def read_back(self, cluster: Any) -> None:
-        """Reads back what clients were promised."""
+        """Read back the records of the append workload."""
         for service in cluster.append_client.services:
             cluster.append_client.read_back(service)
 
     def broken(self, error: BaseException) -> None:
-        """The harness or its host failed, or the cluster never came to be what was waited for (``awaited``)."""
+        """Record that the harness or its host failed, or that a wait for the cluster timed out (``awaited``)."""
         if is_caused_by_full_disk(error):
             error = DiskFullError(self.folder)
         message = error.message if isinstance(error, FencelineError) else f"{type(error).__name__}: {error}"

@@ -30,7 +30,7 @@ class Server:
     def __init__(self, host, address=SERVER, port=80, answers=True):
         self.host, self.address, self.got, self.segments = host, address, b"", []
         host.segments = self
-        self.answers = answers
+        self.expect_reply = answers
         self.sequence = 1000
 
     def get(self, key, default=None):
@@ -52,7 +52,7 @@ class Server:
         sequence, flags, data = *struct.unpack_from("!I", body, 4), body[13], body[(body[12] >> 4) * 4:]
         self.segments.append((self.host.calendar.now, flags, data))
         self.expected = sequence + len(data) + bool(flags & 3)
-        if not self.answers:
+        if not self.expect_reply:
             return
         if flags & 2:
             self.reply(0x12)

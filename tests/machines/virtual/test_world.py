@@ -49,7 +49,7 @@ class Card(Port):
     def __init__(self, fabric, node, network, answers=True):
         super().__init__(f"{node}.{network}")
         self.mac = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
-        self.switch, self.answers, self.heard = fabric.switches[network], answers, []
+        self.switch, self.expect_reply, self.heard = fabric.switches[network], answers, []
         self.ip = address(fabric.topology, node, network).packed
         self.switch.plug_in(self)
         fabric.cards[node, network] = self
@@ -59,7 +59,7 @@ class Card(Port):
 
     def deliver(self, frame):
         self.heard.append(frame.data)
-        if self.answers and self.is_up and frame.ethertype == 0x0806 and frame.data[38:42] == self.ip:
+        if self.expect_reply and self.is_up and frame.ethertype == 0x0806 and frame.data[38:42] == self.ip:
             self.say(frame.data[6:12], bytes.fromhex("08060001080006040002") + self.mac + self.ip + frame.data[22:32])
 
 
@@ -75,7 +75,7 @@ def cards(fabric):
 
 def test_a_machine_answers_arp_where_its_cable_is_in(fabric, cards, clock):
     assert fabric.answers_arp("rs-01", "service", 2.0)
-    cards[0].answers = False
+    cards[0].expect_reply = False
     begun = clock.now()
     assert not fabric.answers_arp("rs-01", "service", 2.0)
     assert clock.now() - begun == pytest.approx(2, abs=0.01)

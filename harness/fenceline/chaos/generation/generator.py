@@ -26,7 +26,7 @@ from fenceline.faults.parameters import NODE, Count, Number, NameList, types_of
 from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
 from fenceline.model import common_impacts
 from fenceline.model.topology import Topology
-from fenceline.scenario.roles import roles
+from fenceline.scenario.roles import assign_roles
 
 #: How many candidates are tried for an action that is compatible with the earlier ones.
 _MAX_ATTEMPTS = 8
@@ -308,7 +308,7 @@ class ScheduleGenerator:
         return Footprint(action.at, end_s, self._survival.recovered_s(end_s, impacts), impacts, claims, is_admin)
 
     def _faults(self, action: Action) -> list[Any]:
-        node_by_role = roles(self.topology, self.service, self.topology.preferred_nodes(self.service)[0])
+        node_by_role = assign_roles(self.topology, self.service, self.topology.preferred_nodes(self.service)[0])
 
         def node_of(serving: str) -> Callable[[str], str]:
             def name(text: str) -> str:

@@ -34,8 +34,8 @@ from fenceline.core.trust import PERMISSIONS
 from fenceline.core.wait import Deadline
 from fenceline.host.process import signal_child
 from fenceline.report.untrusted import import_allure_results, printable
-from fenceline.scenario.featurefile import FeatureFile
-from fenceline.scenario.shown import FIGURES
+from fenceline.scenario.feature_file import FeatureFile
+from fenceline.scenario.result_output import OUTAGE_PROPERTY
 
 #: The maximum number of scenarios in one job. A job is repeated if its worker is lost.
 BATCH_SIZE = 6
@@ -117,7 +117,7 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
         fields = {name: getattr(report, name) for name in ("nodeid", "when", "outcome", "sections", "duration")}
         fields |= {"longrepr": report.longrepr if isinstance(report.longrepr, tuple) else report.longreprtext,
                    "wasxfail": getattr(report, "wasxfail", None),
-                   "figures": [value for name, value in report.user_properties if name == FIGURES]}
+                   "figures": [value for name, value in report.user_properties if name == OUTAGE_PROPERTY]}
         with open(path, "a") as file:
             file.write(json.dumps(fields, ensure_ascii=False).encode(errors="replace").decode() + "\n")
 
@@ -150,7 +150,7 @@ class _Report(BaseModel):
             longrepr = str(longrepr)
         return pytest.TestReport(item.nodeid, item.location, dict.fromkeys(item.keywords, 1), self.outcome, longrepr,
                                  self.when, self.sections, self.duration,
-                                 user_properties=[(FIGURES, figure) for figure in self.figures],
+                                 user_properties=[(OUTAGE_PROPERTY, figure) for figure in self.figures],
                                  **({} if self.wasxfail is None else {"wasxfail": self.wasxfail}))
 
 

@@ -1,11 +1,11 @@
-"""What people say who have not read which sentences there are: the same in ours, for the nearest to be found."""
+"""Common paraphrases of steps, used to suggest the right step for an unknown one."""
 
 from __future__ import annotations
 
 import re
 
-#: What may be said, without names and numbers (X), and what we say for it.
-_SAID = tuple((re.compile(pattern), ours) for pattern, ours in (
+#: (pattern of a paraphrase, the step's real text), with X for names and numbers.
+_PARAPHRASES = tuple((re.compile(pattern), step_text) for pattern, step_text in (
     (r"X (loses (its )?power|is (powered|turned|switched) off|crashes|dies|fails|is killed|goes down)",
      "the power of X is cut"),
     (r"X (crashes|dies|fails|is killed)", "the process of X is killed"),
@@ -33,7 +33,7 @@ _SAID = tuple((re.compile(pattern), ours) for pattern, ours in (
 ))
 
 
-def in_our_words(bare: str) -> set[str]:
-    """The sentence ``bare``, without names and numbers, as we would say it; nothing where we know no better."""
-    return {re.sub(r"\\(\d)", lambda group, match=match: match[int(group[1])] or "", ours)
-            for pattern, ours in _SAID if (match := pattern.fullmatch(bare))}
+def equivalent_steps(text: str) -> set[str]:
+    """Return the real step texts that ``text`` may mean. Both have X in place of names and numbers."""
+    return {re.sub(r"\\(\d)", lambda group, match=match: match[int(group[1])] or "", step_text)
+            for pattern, step_text in _PARAPHRASES if (match := pattern.fullmatch(text))}

@@ -1,4 +1,4 @@
-"""By way of which director answers come that real servers give: the one that has the address."""
+"""Track which node holds a VIP, to find the director that a real server's reply came through."""
 
 from __future__ import annotations
 
@@ -8,30 +8,32 @@ from fenceline.observe.log import EventLog
 _KINDS = frozenset({"address", "power.off", "power.paused", "power.resumed"})
 
 
-class Way:
-    """Follows the address ``vip`` in ``log``, while that grows."""
+class VipTracker:
+    """Follows the address ``vip`` in a growing ``log``."""
 
     def __init__(self, log: EventLog, vip: str) -> None:
         self._log, self._vip = log, vip
         self._seen, self._changes = 0, list[Event]()
 
-    def at(self, ns: int) -> str | None:
-        """Who had the address at ``ns`` and executed; of several who took it last. Who hangs keeps it, and has it when
-        it wakes up."""
+    def holder_at(self, ns: int) -> str | None:
+        """Return the running node that held the address at ``ns``, or the latest to take it if several did.
+
+        A paused node does not count, but holds the address again when it resumes.
+        """
         events = self._log.events()
         self._changes += [event for event in events[self._seen:] if event.kind in _KINDS and (
             event.kind != "address" or event.data["ip"] == self._vip)]
         self._seen = len(events)
-        holders, hanging = dict[str | None, None](), set[str | None]()
+        holders, paused = dict[str | None, None](), set[str | None]()
         for event in self._changes:
             if event.t_ns > ns:
                 continue
             if event.kind == "power.paused":
-                hanging.add(event.node)
+                paused.add(event.node)
                 continue
-            hanging.discard(event.node)
+            paused.discard(event.node)
             if event.kind != "power.resumed":
                 holders.pop(event.node, None)
             if event.kind == "address" and event.data["present"]:
                 holders[event.node] = None
-        return next((node for node in reversed(holders) if node not in hanging), None)
+        return next((node for node in reversed(holders) if node not in paused), None)

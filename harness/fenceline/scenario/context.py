@@ -1,0 +1,288 @@
+"""The state that a scenario's steps share: the cluster, the nodes' initial roles, and what has happened since."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+from fenceline.cluster.cluster import Cluster
+from fenceline.core.clock import Clock
+from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
+from fenceline.judge.settled import silent_for
+from fenceline.model.event import Event
+from fenceline.model.load import stable_name, load_with_overrides
+from fenceline.model.topology import Topology
+from fenceline.model.verdict import Judgement
+from fenceline.scenario.anchors import Anchors
+from fenceline.scenario.ending import heal_and_recover, wait_for_fault_effects, settle, reason_to_skip_recovery
+from fenceline.scenario.timed_assertions import TimedAssertions
+from fenceline.scenario.faults import ScenarioFaults
+from fenceline.scenario.interim_judge import InterimJudge
+from fenceline.scenario.reference_times import ReferenceTimes
+from fenceline.scenario.pool import ClusterPool
+from fenceline.scenario.roles import THE_DC, resolve_node, assign_roles
+from fenceline.scenario.run import Run
+from fenceline.scenario.sweep_step import SweepRange
+from fenceline.stacks.state import ClusterState
+
+#: Seconds within which the clients must have probed a healthy cluster, and the routed client must have had a reply.
+_CLIENT_TIMEOUT_S = 10.0
+#: Seconds for which a silent cluster is queried beyond its allowed silence, so that the error bounds leave no doubt.
+_SILENCE_MARGIN_S = 5.0
+
+
+class ScenarioContext:
+    """A running scenario. Steps get it from the fixture ``fenceline_scene``.
+
+    ``topologies`` are the project's topology folders. ``release`` is the guests' Debian release, unless the topology
+    sets one.
+
+    Attributes:
+        faults: Injects and heals faults by name.
+        anchors: Defers actions until an event.
+        judge: Judges the log so far.
+        moments: The reference times from which deadlines count.
+    """
+
+    def __init__(self, run: Run, pool: ClusterPool, topologies: Sequence[Path] = (),
+                 release: str | None = None) -> None:
+        self.run = run
+        self.pool = pool
+        self._topologies, self._release = topologies, release
+        self._cluster: Cluster | None = None
+        self._roles: dict[str, str] = {}
+        self._service = ""
+        #: The topology's stable name and the scenario's overrides.
+        self.given: tuple[str, dict[str, Any] | None] = "", None
+        self.moments = ReferenceTimes(run.log)
+        self.faults = ScenarioFaults(self)
+        self.anchors = Anchors(run.log, self.node)
+        self.judge = InterimJudge(self)
+        self.span: SweepRange | None = None  # the range of a sweep step, if the scenario has one
+
+    # -- set-up --------------------------------------------------------------------------------------------
+
+    def bring_up(self, name: str, service: str, changes: dict[str, Any] | None = None) -> None:
+        """Provide a healthy cluster of the topology ``name``, with ``changes`` merged in, on which ``service`` answers.
+
+        Raises:
+            FencelineError: If that fails.
+        """
+        topology = load_with_overrides(name, self._topologies, changes, "the scenario", self._release)
+        self.given = stable_name(name, self._topologies), changes
+        if service not in topology.services:
+            raise ClusterError(f"the topology {name!r} has no service {service!r}; "
+                               f"it has {', '.join(topology.services) or 'none'}")
+
+        def begin() -> None:
+            self.run.begin(topology, {})
+
+        reused = self.pool.reused
+        self._cluster = self.pool.acquire(topology, begin, self.run.folder / "consoles", self.run.info.seed)
+        self.run.note(reused=self.pool.reused > reused, given={"topology": self.given[0], "changes": changes})
+        self._cluster.waits.first_probes(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
+        self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
+        self.run.start_captures(self._cluster)
+        self._assign_roles(topology, service)
+        self.run.log.record("scenario", None, "ready", {"service": service, "roles": self._roles,
+                                                        "slowdown": self._cluster.driver.slowdown})
+        self.moments.mark_fault()
+
+    def _assign_roles(self, topology: Topology, service: str) -> None:
+        self._service = service
+        is_clone = topology.services[service].active == "all"
+        self._roles = assign_roles(topology, service, "" if is_clone else self.cluster.services.serving(service))
+
+    @property
+    def clock(self) -> Clock:
+        """The clock of the scenario's log."""
+        return self.run.log.clock
+
+    @property
+    def service(self) -> str:
+        """The service that the scenario is about."""
+        return self._service
+
+    @property
+    def cluster(self) -> Cluster:
+        """The scenario's cluster.
+
+        Raises:
+            ClusterError: If no Given step has brought one up.
+        """
+        if self._cluster is None:
+            raise ClusterError("no cluster yet: the scenario needs a Given step that brings a topology up")
+        return self._cluster
+
+    @property
+    def has_cluster(self) -> bool:
+        """Whether a cluster was brought up."""
+        return self._cluster is not None
+
+    def progress(self, line: str) -> None:
+        """Show a line of progress."""
+        self.pool.progress(line)
+
+    def finish(self, error: BaseException | None) -> Judgement | None:
+        """Wait until the run has settled, heal the faults, and judge the run. ``error`` is what a step raised.
+
+        Returns:
+            The judgement, or None if the run never began or was interrupted.
+        """
+        self.anchors.end()
+        if self.run.topology is None:
+            return None
+        if isinstance(error, KeyboardInterrupt):
+            self._interrupted(error)
+            return None
+        # a failed assertion, an unconfirmed fault and a silent cluster already have their own events
+        if error is not None and not isinstance(error, (AssertionError, FaultError, Undecided)):
+            if isinstance(error, ClusterSilent) and self._roles:
+                self._query_until_silence_is_decided()
+            else:
+                self.run.broken(error)
+        if self._cluster is not None:
+            try:
+                self._close(self._cluster, error)
+            except KeyboardInterrupt as interrupt:
+                self._interrupted(interrupt)
+                raise
+            except Exception as failure:  # no error may cost the run its verdict
+                self.run.broken(failure)
+        judgement = self.run.end()
+        if self.run.bursts:
+            self.progress(f"{self.run.bursts} long computation(s) in a guest were charged by host time, so this run may not be reproducible from its seed")
+        return judgement
+
+    def _interrupted(self, error: KeyboardInterrupt) -> None:
+        """End the run without a verdict. Collecting the logs of sixteen members would take a minute."""
+        self.run.broken(error)
+        self.run.log.seal()
+        self.progress(f"interrupted and not judged; the partial log is in {self.run.folder}")
+        self._cluster = None
+        self.pool.close()
+
+    def _close(self, cluster: Cluster, error: BaseException | None) -> None:
+        """Bring the log to its end: settle, read back the records, heal, and wait for recovery.
+
+        The run also settles after a failed Then step, so that the outage's length is known. After an ineffective fault
+        or another error there is nothing to wait for.
+        """
+        if error is None or isinstance(error, (AssertionError, Undecided)):
+            seconds = settle(self.run.log, cluster.topology, cluster.progress,
+                             has_failed=isinstance(error, AssertionError),
+                             # only the cluster's state shows which member holds a remote connection
+                             query_state=cluster.state if cluster.topology.nodes_with("remote") else None)
+            self.run.note(settled_s=round(seconds, 3))
+        self.run.collect_final_evidence(cluster)
+        skip_reason = "the scenario ended early" if error is not None else reason_to_skip_recovery(
+            self.run.log.events(), cluster.topology)
+        if skip_reason is not None:
+            self.run.log.record("scenario", None, "whole", {"skipped": skip_reason})
+            return
+        with cluster.progress.step(f"{cluster.topology.name}: healing all faults and waiting for recovery"):
+            is_healthy = heal_and_recover(cluster)
+        if is_healthy:
+            self.pool.mark_healthy(cluster)
+            # a service may stop answering again right after recovery, for example when a node's agents restart
+            settle(self.run.log, cluster.topology, cluster.progress, "healing")
+            # acknowledged writes must also survive the healing
+            self.run.read_back(cluster)
+
+    def state(self, node: str | None = None) -> ClusterState:
+        """Return the state that the cluster or ``node`` reports. Retry for as long as a cluster may be silent.
+
+        Raises:
+            ClusterSilent: If it stays silent for longer, which is a failure of the cluster.
+            ClusterError: If no node could be reached.
+        """
+        limit_ns = self.clock.now_ns() + int(silent_for(self.cluster.topology) * 1e9)
+        while True:
+            try:
+                return self.cluster.state(node)
+            except ClusterSilent:
+                if self.clock.now_ns() > limit_ns:
+                    raise
+                self.clock.sleep(0.2)  # no event announces that the cluster answers again
+
+    def _query_until_silence_is_decided(self) -> None:
+        """Query a silent cluster until it answers or exceeds its allowed silence, so that the judge can decide."""
+        def has_answered() -> bool:
+            try:
+                self.cluster.state()
+            except ClusterSilent:
+                return False
+            return True
+        with contextlib.suppress(FencelineError):  # an unreachable cluster is no evidence either way
+            self.cluster.poll(has_answered, silent_for(self.cluster.topology) + _SILENCE_MARGIN_S, "the cluster to report its state")
+
+    def node(self, text: str) -> str:
+        """Return the node that ``text`` refers to.
+
+        A role means the node that had it when the scenario began. ``the DC`` is resolved when the scenario first names
+        it. ``the node that serves now`` (or ``serves "SERVICE" now``) and ``the member with the connection to NODE``
+        are resolved at each call. ``node NAME`` names a node directly.
+
+        Raises:
+            ClusterError: If there is no such role, node or service.
+            FaultError: If no node serves or is the DC. The precondition then fails, and the verdict is INVALID.
+        """
+        if text == THE_DC and text not in self._roles:
+            self._roles[text] = self._current_dc()
+        return resolve_node(text, self._roles, self.cluster.topology,
+                     serving=lambda service: self._serving(service or self._service),
+                     holder=lambda node: self.cluster.services.holder(node))
+
+    def _current_dc(self) -> str:
+        dc = self.state().coordinator
+        if dc is None:
+            raise self._precondition_error("a DC", "the members have no DC now")
+        return dc
+
+    def _serving(self, service: str) -> str:
+        try:
+            return self.cluster.services.serving(service)
+        except ClusterError as error:
+            raise self._precondition_error(f"a node that serves {service} now", error.message) from error
+
+    # -- assertions and waits ------------------------------------------------------------------------------
+
+    @property
+    def since_fault(self) -> TimedAssertions:
+        """Assertions that count from the last fault or healing."""
+        return TimedAssertions(self.run.log, self._cluster, self.moments.last_fault_ns)
+
+    @property
+    def since_when_steps(self) -> TimedAssertions:
+        """Assertions that count from the start of the When steps before this Then step, even if they healed a fault."""
+        return TimedAssertions(self.run.log, self._cluster, self.moments.when_steps_start_ns)
+
+    @property
+    def from_now(self) -> TimedAssertions:
+        """Assertions that count from now."""
+        return TimedAssertions(self.run.log, self._cluster, self.clock.now_ns())
+
+    def await_event(self, predicate: Callable[[Event], bool], within: float, what: str) -> float:
+        """Wait for an event that the scenario needs before it can continue, and return the seconds waited.
+
+        Raises:
+            FaultError: If the event does not occur. The precondition then fails, and the verdict is INVALID.
+        """
+        try:
+            return self.run.log.wait_for(predicate, within, what, self.moments.last_fault_ns)[1]
+        except Timeout as error:
+            raise self._precondition_error(what, error.message) from error
+
+    def _precondition_error(self, what: str, reason: str) -> FaultError:
+        """Record for the judge that the precondition ``what`` did not hold, and return the error to raise."""
+        name = f"awaited {self.clock.now_ns()}"
+        self.run.log.record("fault", None, "fault.begin", {
+            "id": name, "fault": "awaited", "targets": [], "params": {"what": what}, "cost": {}})
+        self.run.log.record("fault", None, "fault.unconfirmed", {"id": name, "reason": reason})
+        return FaultError(reason)
+
+    def wait_for_fault_effects(self) -> None:
+        """Wait until the faults so far have had their effects. Call this before a step that asserts an outcome."""
+        wait_for_fault_effects(self.run.log, self.cluster.topology, self.progress)

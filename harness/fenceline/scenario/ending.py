@@ -1,0 +1,311 @@
+"""The end of a scenario: wait until the run has settled, heal the faults, and wait for the cluster to recover.
+
+Each phase is recorded for the judge, in the events ``settled``, ``healing`` and ``whole`` (see
+``fenceline.model.event``).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from collections import defaultdict
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any
+
+from fenceline.cluster.waits import try_cleanup
+from fenceline.core.clock import SECOND
+from fenceline.core.errors import ClusterError, FencelineError, Timeout
+from fenceline.faults.cluster_software import configuration_digests
+from fenceline.judge.timeline.history import History, build_history
+from fenceline.judge.liveness import slowdown
+from fenceline.judge.timeline.outages import outages
+from fenceline.judge.registry import all_invariants
+from fenceline.judge.timeline.requests import SLOW_NS
+from fenceline.judge.reservations import shut_out
+from fenceline.judge.settling import Matter, open_matters, tells, unshown_matters
+from fenceline.judge.timeline.cluster_status import FAILED_ACTION
+from fenceline.judge.verdict import judge
+from fenceline.machines.protocol import Power
+from fenceline.model.event import Event
+from fenceline.model.fencing import SCSI
+from fenceline.model.storage import storage_kinds_in
+from fenceline.model.topology import Topology
+from fenceline.model.verdict import VIOLATED_AS_EXPECTED, Judgement, Verdict
+from fenceline.observe.log import EventLog
+from fenceline.stacks.capabilities import capabilities_of
+
+#: The shortest time between two scans of the log, in seconds. The observers share the interpreter with the scan.
+_MIN_SCAN_INTERVAL_S = 0.25
+#: Scans are also at least this fraction of the elapsed time apart, because a longer log takes longer to scan.
+_SCAN_BACKOFF = 0.1
+#: How often a wait is extended because a service stopped answering during a scan, or because a deadline moved. The
+#: judge has enough evidence by then if that goes on forever.
+_MAX_EXTENSIONS = 10
+#: Seconds that an event may take to travel from a guest agent to the log.
+_EVENT_DELAY_S = 0.5
+#: Nanoseconds to wait past a deadline. In virtual time the log would otherwise end exactly at the deadline, when
+#: nothing is late yet.
+_OVERDUE_NS = 1_000_000
+#: Seconds after which a machine that is still off is assumed to stay off.
+_LEFT_OFF_S = 5.0
+#: After a failed Then step, deadlines that are more seconds away than this are not waited for. A very slow disk can
+#: extend an outage's deadline to a quarter of an hour.
+_MAX_WAIT_AFTER_FAILURE_S = 120.0
+#: Seconds between two queries of the cluster's state, because no event announces a change of it.
+_STATE_QUERY_INTERVAL_S = 2.0
+#: The interval in seconds and the backoff of health polls. Each poll runs the cluster's tools, which would be most of
+#: the load during a slow recovery.
+_HEALTH_POLL_INTERVAL_S, _HEALTH_POLL_BACKOFF = 0.4, 0.03
+
+
+def settle(log: EventLog, topology: Topology, progress: Callable[[str], Any], after: str = "steps",
+           has_failed: bool = False, query_state: Callable[[], Any] | None = None) -> float:
+    """Wait until no check needs further evidence from ``log``, and return the seconds waited.
+
+    Args:
+        log: The scenario's event log.
+        topology: The cluster under test.
+        progress: Receives progress lines.
+        after: "steps" or "healing", for the ``settled`` event.
+        has_failed: Whether a step failed. Distant deadlines are then not waited for.
+        query_state: Records the cluster's state in the log, for conditions that only the state shows.
+    """
+    start_s = log.clock.now()
+    waited_for: list[str] = []
+    extensions_left = _MAX_EXTENSIONS
+    deadlines: dict[str, set[int]] = defaultdict(set)
+    while True:
+        scan_start_s = log.clock.now()
+        if query_state is not None:
+            with contextlib.suppress(FencelineError):  # a failed query is recorded in the log
+                query_state()
+        history = build_history(log.events(), topology)
+        pending = open_matters(history, log.clock.now_ns() - _OVERDUE_NS)
+        for condition in pending:
+            deadlines[condition.what].add(condition.due_ns // SECOND)
+        pending = [condition for condition in pending if len(deadlines[condition.what]) <= _MAX_EXTENSIONS]
+        if has_failed:
+            last_ns = (start_s + _MAX_WAIT_AFTER_FAILURE_S * slowdown(history)) * 1e9
+            pending = [condition for condition in pending if condition.due_ns <= last_ns]
+        if not pending:
+            if extensions_left == 0 or not _stopped_answering_since(log, history):
+                break
+            extensions_left -= 1
+            continue
+        for condition in pending:
+            if condition.what not in waited_for:
+                waited_for.append(condition.what)
+                progress(f"waiting for the run to settle: {condition.what}")
+        now = log.clock.now()
+        _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (now - scan_start_s), _SCAN_BACKOFF * (now - start_s)),
+                    math.inf if query_state is None else _STATE_QUERY_INTERVAL_S)
+    seconds = log.clock.now() - start_s
+    log.record("scenario", None, "settled", {"seconds": round(seconds, 3), "waited_for": waited_for, "after": after})
+    return seconds
+
+
+def wait_for_fault_effects(log: EventLog, topology: Topology, progress: Callable[[str], Any]) -> None:
+    """Wait until the faults so far have had their effects.
+
+    An assertion made earlier would see the cluster as it was before the faults: no fencing and no outage.
+    """
+    waited_for: set[str] = set()
+    while True:
+        scan_start_s = log.clock.now()
+        pending = unshown_matters(build_history(log.events(), topology), log.clock.now_ns())
+        if not pending:
+            return
+        for what in sorted({condition.what for condition in pending} - waited_for):
+            progress(f"waiting: {what}")
+        waited_for |= {condition.what for condition in pending}
+        _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (log.clock.now() - scan_start_s)), math.inf)
+
+
+def _stopped_answering_since(log: EventLog, history: History) -> bool:
+    """Return whether a service that answered at the end of ``history`` has stopped answering since.
+
+    Scanning a long log takes seconds on a busy host, and an outage may begin meanwhile.
+    """
+    down = {outage.service for outage in outages(history) if outage.end_ns is None}
+    last_replies = {event.data["service"]: event for event in log.events()
+            if event.kind == "reply" and event.t_ns > history.log_end_ns}
+    return any(name not in down and not (event.data["ok"] and event.t_ns - event.data["sent_ns"] <= SLOW_NS)
+               for name, event in last_replies.items())
+
+
+def _wait_for_change(log: EventLog, pending: list[Matter], scan_start_s: float, pause_s: float, max_wait_s: float) -> None:
+    """Wait for an event that may change the ``pending`` conditions, or for the first of their deadlines.
+
+    Args:
+        log: The scenario's event log.
+        pending: The conditions that the last scan found.
+        scan_start_s: When that scan began.
+        pause_s: The shortest wait, unless a deadline comes first.
+        max_wait_s: The longest wait, unless ``pause_s`` is longer.
+    """
+    start_ns = log.clock.now_ns()
+    remaining_s = max(0.0, (min(condition.due_ns for condition in pending) + _OVERDUE_NS - start_ns) / 1e9)
+    remaining_s = min(remaining_s, max(pause_s, max_wait_s))
+    log.clock.sleep(min(pause_s, remaining_s))
+    remaining_s -= (log.clock.now_ns() - start_ns) / 1e9
+    since_ns = round((scan_start_s - _EVENT_DELAY_S) * 1e9)
+    with contextlib.suppress(Timeout):
+        log.wait_for(lambda event: tells(event, pending), max(0.0, remaining_s), "a relevant event", since_ns)
+
+
+def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | None:
+    """Return why healing and checking recovery is pointless after ``events``, or None if it is not.
+
+    A violated invariant decides the run, whether it was expected or not. It may also leave damage that only an
+    administrator can repair.
+    """
+    checked_after_healing = {invariant.name for invariant in all_invariants() if invariant.needs_healing}
+    so_far = [event for event in events if event.kind != "expect" or event.data.get("break") not in checked_after_healing]
+    end_ns = max((event.t_ns for event in so_far), default=0)
+    judgement = judge([*so_far, Event(end_ns, "scenario", None, "scenario.end")], topology)
+    if judgement.verdict in (Verdict.PASS, Verdict.UNKNOWN) and not _expected_violations(judgement):
+        return None
+    violated = _expected_violations(judgement)
+    if violated:
+        return f"{', '.join(violated)} was violated, as the scenario expected"
+    return f"the run was {judgement.verdict} before ({judgement.reason.partition(':')[0]})"
+
+
+def _expected_violations(judgement: Judgement) -> list[str]:
+    return [result.check for result in judgement.results if result.reason.startswith(VIOLATED_AS_EXPECTED)]
+
+
+def heal_and_recover(cluster: Any) -> bool:
+    """Heal every fault, do an administrator's routine repairs, and wait until ``cluster`` is healthy.
+
+    Machines that fencing left off are powered on, and machines that it cut off from their disks are rebooted. Failed
+    actions are cleaned up once everything else has recovered. They are cleaned up earlier only if the topology depends
+    on an administrator: it has no fencing, or a recovery policy that disables a service.
+
+    Returns:
+        Whether the cluster is healthy. The log records faults that could not be healed, and remaining problems.
+    """
+    log: EventLog = cluster.log
+    log.record("scenario", None, "healing", {"faults": [active.fault.name for active in cluster.faults.active]})
+    if cluster.faults.heal_all() and (not _wait_for_first_member(cluster) or cluster.faults.heal_all()):
+        return False
+    recovery = _Recovery(cluster)
+    start_s = log.clock.now()
+    topology = cluster.topology
+    within = topology.boot_time + (topology.boot_deadline + topology.form_deadline) * cluster.driver.slowdown
+    recovery.wait(within)
+    if recovery.problems and (resync_s := sum(kind.resync_s(cluster) for kind in storage_kinds_in(topology))):
+        # a resync takes a time that depends on the disk's size, and resources that wait for it start afterwards
+        extra_s = math.ceil(resync_s + topology.stack.action_timeout_s)
+        within += extra_s
+        recovery.wait(extra_s)
+    log.record("scenario", None, "whole", {
+        "seconds": round(log.clock.now() - start_s, 3), "within": within, "problems": recovery.problems,
+        "switched_on": recovery.switched_on, "rebooted": recovery.rebooted, "cleaned": recovery.cleaned})
+    return not recovery.problems
+
+
+def _wait_for_first_member(cluster: Any) -> bool:
+    """If no member is online, wait for one. Return True only if a wait was needed and a member came online.
+
+    Some faults are healed with a cluster command, which fails while all members are still booting.
+    """
+    def is_any_online() -> bool:
+        with contextlib.suppress(ClusterError):
+            return bool(cluster.stack.state().online())
+        return False
+
+    if is_any_online():
+        return False
+    with contextlib.suppress(ClusterError):
+        cluster.poll(is_any_online, cluster.topology.form_deadline * cluster.driver.slowdown, "a member to be online",
+                     backoff=_HEALTH_POLL_BACKOFF)
+        return True
+    return False
+
+
+@dataclass
+class _Recovery:
+    """A recovery in progress: the remaining problems, and the manual repairs that were needed."""
+
+    cluster: Any
+    problems: list[str] = field(default_factory=list)
+    switched_on: list[str] = field(default_factory=list)
+    rebooted: list[str] = field(default_factory=list)
+    cleaned: list[str] = field(default_factory=list)
+    _off_since: dict[str, float] = field(default_factory=dict)
+
+    def wait(self, within: float) -> None:
+        """Wait at most ``within`` seconds until no problem remains."""
+        with contextlib.suppress(ClusterError):  # the caller records the remaining problems
+            self.cluster.poll(self.repair_and_check, within, "the cluster to recover", backoff=_HEALTH_POLL_BACKOFF,
+                              interval_s=_HEALTH_POLL_INTERVAL_S)
+
+    def repair_and_check(self) -> bool:
+        """Do the repairs that are due, and return whether no problem remains."""
+        self._switch_on()
+        self._reboot()
+        self.problems = self.cluster.problems()
+        failures = [problem for problem in self.problems if problem.startswith(FAILED_ACTION)]
+        if failures and not self.cleaned and (len(failures) == len(self.problems) or self._needs_administrator()):
+            self._clean_up(failures)
+            return False
+        if not self.problems:
+            # such a node looks healthy until it has to take over
+            self.problems = [f"{node} is shut out of its disks" for node in self._locked_out_nodes()]
+        if not self.problems:
+            self.problems = _configuration_problems(self.cluster)
+        return not self.problems
+
+    def _needs_administrator(self) -> bool:
+        topology = self.cluster.topology
+        return topology.fencing.method == "none" or any(
+            service.recovery in ("disable", "restart-disable") for service in topology.services.values())
+
+    def _clean_up(self, failures: list[str]) -> None:
+        if try_cleanup(self.cluster):
+            self.cleaned = [failure.removeprefix(FAILED_ACTION) for failure in failures]
+
+    def _switch_on(self) -> None:
+        cluster = self.cluster
+        grace_s = 0.0 if cluster.topology.fencing.action == "off" else _LEFT_OFF_S * cluster.driver.slowdown
+        now = cluster.clock.now()
+        for node, machine in cluster.machines.items():
+            if machine.power() is not Power.OFF:
+                self._off_since.pop(node, None)
+            elif now - self._off_since.setdefault(node, now) >= grace_s \
+                    and node not in self.switched_on:
+                cluster.power_on(node)
+                self.switched_on.append(node)
+
+    def _reboot(self) -> None:
+        """Reboot nodes that were fenced from their disks and not readmitted.
+
+        Such a node keeps running, but its cluster software stopped when it learnt of its own fencing.
+        """
+        cluster = self.cluster
+        for node, since_ns in self._locked_out_nodes().items():
+            if cluster.clock.now_ns() - since_ns > _LEFT_OFF_S * 1e9 and node not in self.rebooted:
+                cluster.machines[node].reset()
+                self.rebooted.append(node)
+
+    def _locked_out_nodes(self) -> dict[str, int]:
+        """Return {node: since_ns} for the running nodes that may not write to their disks."""
+        cluster = self.cluster
+        if SCSI not in cluster.topology.fencing.devices:
+            return {}
+        return {node: since_ns for node, since_ns in shut_out(cluster.log.events()).items() if cluster.is_running(node)}
+
+
+def _configuration_problems(cluster: Any) -> list[str]:
+    if "configuration" not in capabilities_of(cluster.topology):
+        return []
+    try:
+        digests = configuration_digests(cluster)
+    except FencelineError as error:
+        return [error.message]
+    if len(set(digests.values())) <= 1:
+        return []
+    return ["the nodes' configurations differ: " + ", ".join(
+        f"{node} {digest[:12]}" for node, digest in digests.items())]

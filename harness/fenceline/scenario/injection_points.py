@@ -1,0 +1,45 @@
+"""Injection points: the events of a trace after which an extra action may change what the cluster does.
+
+Sweeps use them, and so does the step "at every moment between ...".
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from fenceline.model.event import Event
+
+#: The event kinds that are injection points: changes of machines, disks, membership, fence devices and addresses.
+POINT_KINDS = frozenset({
+    "power.on", "power.off", "power.paused", "power.resumed", "link.down", "link.up", "arp.sent", "arp", "mount",
+    "address", "listen", "quorum", "drbd.role", "drbd.connection", "drbd.disk", "agent.start", "bmc.request",
+    "bmc.done", "outlet", "write", "fault.injected", "fault.healed"})
+#: Seconds from a point to its action: the event has happened, but nothing has reacted to it yet.
+ACTION_DELAY_S = 1e-6
+
+
+def points_between(events: Sequence[Event], start_ns: int, stop_ns: int) -> Iterator[tuple[int, Event]]:
+    """Yield (line number from 1, event) for the points from ``start_ns`` to ``stop_ns``.
+
+    Each timestamp gives one point. Of consecutive writes by one node, only the first is a point.
+    """
+    seen: set[int] = set()
+    writer = None
+    for number, event in enumerate(events, 1):
+        if event.kind not in POINT_KINDS or not start_ns <= event.t_ns <= stop_ns or event.t_ns in seen:
+            continue
+        if event.kind == "write" and writer == event.node:
+            continue
+        writer = event.node if event.kind == "write" else None
+        seen.add(event.t_ns)
+        yield number, event
+
+
+def sample_evenly(items: Sequence[Any], limit: int) -> list[Any]:
+    """Return at most ``limit`` evenly spaced ``items``, including the first and the last. A limit of 0 returns all."""
+    if not limit or len(items) <= limit:
+        return list(items)
+    if limit == 1:
+        return [items[0]]
+    return [items[round(number * (len(items) - 1) / (limit - 1))] for number in range(limit)]

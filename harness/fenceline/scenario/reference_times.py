@@ -1,0 +1,58 @@
+"""The times from which a scenario's steps count: the last fault or healing, and the start of the last When steps."""
+
+from __future__ import annotations
+
+from fenceline.observe.log import EventLog
+
+
+class ReferenceTimes:
+    """The reference times of a scenario, in nanoseconds on the clock of ``log``."""
+
+    def __init__(self, log: EventLog) -> None:
+        self._log = log
+        self._kind = ""
+        self._step_ns = self._when_steps_start_ns = self._last_fault_ns = self._fault_step_start_ns = 0
+
+    def mark_step_start(self, kind: str) -> None:
+        """Note the start of a step of ``kind``: given, when or then."""
+        now = self._log.clock.now_ns()
+        if kind == "when" and self._kind != "when":
+            self._when_steps_start_ns = now
+        self._kind, self._step_ns = kind, now if kind == "when" else 0
+
+    def mark_awaited(self) -> None:
+        """Note that the scenario waited for what has happened so far. A Then step that forbids it applies from now on.
+        """
+        self._when_steps_start_ns = self._log.clock.now_ns()
+
+    def mark_fault(self) -> None:
+        """Note that a fault is injected or was healed now."""
+        self.last_fault_ns = self._log.clock.now_ns()
+
+    @property
+    def last_fault_ns(self) -> int:
+        """When the last fault was injected or healed. "Within N seconds" counts from here."""
+        return self._last_fault_ns
+
+    @last_fault_ns.setter
+    def last_fault_ns(self, ns: int) -> None:
+        self._last_fault_ns, self._fault_step_start_ns = ns, min(ns, self._step_ns or ns)
+
+    @property
+    def fault_step_start_ns(self) -> int:
+        """When the step began that injected or healed the last fault.
+
+        Such a step can take seconds: the effect of a briefly cut cable may come before the cable is restored.
+        """
+        return self._fault_step_start_ns
+
+    @property
+    def fault_injected_ns(self) -> int:
+        """When the injection of the last fault finished. Probes sent during the injection may still have succeeded."""
+        return max((event.t_ns for event in self._log.events()
+                    if event.kind == "fault.injected" and event.t_ns >= self.last_fault_ns), default=self.last_fault_ns)
+
+    @property
+    def when_steps_start_ns(self) -> int:
+        """When the When steps before the current Then step began, or the time of the last fault if that is earlier."""
+        return min(self._when_steps_start_ns or self.last_fault_ns, self.last_fault_ns)

@@ -1,0 +1,125 @@
+"""Report a scenario's result: on the terminal, as a page in its run folder, in Allure and in the history.
+
+A reporting error never changes the verdict.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable
+from pathlib import Path
+
+import pytest
+
+from fenceline.model.verdict import Judgement, Verdict
+from fenceline.scenario.names import example_row
+from fenceline.scenario.options import option
+
+OUTAGE_PROPERTY = "fenceline_outage_s"  # the test property that carries a scenario's outage, also from an xdist worker
+
+
+class TerminalWriter:
+    """Writes progress lines to the terminal, bypassing pytest's capture. An xdist worker's lines have its name."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._capture = config.pluginmanager.get_plugin("capturemanager")
+        worker = getattr(config, "workerinput", {}).get("workerid", "")
+        self._prefix = f"  {worker}: " if worker else "  "
+        # several workers write at the same time, so they write complete lines only
+        self._newline_first = sys.stderr.isatty() and not worker
+        self._config = None if worker or self._newline_first else config
+
+    def __call__(self, line: str) -> None:
+        with self._capture.global_and_fixture_disabled():
+            writer = self._config and self._config.get_terminal_writer()  # not available yet while pytest starts
+            if writer and writer.width_of_current_line:  # pytest has printed a file name or a dot
+                writer.line()
+                writer.flush()
+            sys.stderr.write(f"\n{self._prefix}{line}" if self._newline_first else f"{self._prefix}{line}\n")
+            sys.stderr.flush()
+
+
+def reraise_interrupt(error: BaseException) -> None:
+    """Raise the KeyboardInterrupt that caused ``error``, if any.
+
+    Ctrl-C in the middle of a lock operation surfaces as "release unlocked lock", but must still end the session.
+    """
+    cause = error.__context__
+    while cause is not None:
+        if isinstance(cause, KeyboardInterrupt):
+            raise cause
+        cause = cause.__context__
+
+
+def report_result(item: pytest.Function, context: object, judgement: Judgement, failed: bool) -> None:
+    """Report the result of a scenario. If it ``failed``, show every check result and collect the guests' logs."""
+    from fenceline.report.allure_bridge import attach_run
+    from fenceline.report.html import write_run_page
+    from fenceline.report.tables import closing_text, findings_table_text, outages_text
+    verdict = findings_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
+    text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {context.run.folder}"])
+    item.add_report_section("call", "fenceline", text)
+    _record_measurements(item, context, judgement)
+    if failed and context.has_cluster:
+        context.cluster.guest_logs.collect(context.run.folder / "logs")
+    for line in text.splitlines():
+        if line.strip():
+            context.say(line)
+    try:
+        write_run_page(context.run.folder)
+    except Exception as error:  # a rendering error must not cost the verdict
+        reraise_interrupt(error)
+        context.say(f"no report.html in the run folder: {error!r}")
+    attach_run(context.run.folder, judgement)
+
+
+def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]:
+    """Return one line with the distribution of failover times for each scenario that ran more than once.
+
+    Each Examples row and topology counts separately. ``seed`` seeds the confidence intervals.
+    """
+    samples: dict[tuple[str, str], list[float]] = {}
+    for report in reports:
+        for name, value in report.user_properties:
+            if name == OUTAGE_PROPERTY:
+                test, title, seconds = value
+                samples.setdefault((test, title), []).append(seconds)
+    repeated = [(title, values) for (_, title), values in samples.items() if len(values) > 1]
+    if not repeated:
+        return []
+    from fenceline.report.stats import distribution
+    lines = []
+    for title, values in repeated:
+        stats = distribution(values, seed=seed)
+        lines.append(f"{title}: n={stats.n} median {stats.median:.2f} s (95 % interval {stats.low:.2f} to "
+                     f"{stats.high:.2f}), p95 {stats.p95:.2f} s, {stats.least:.2f} to {stats.most:.2f} s")
+    return lines
+
+
+def _record_measurements(item: pytest.Function, context: object, judgement: Judgement) -> None:
+    """Record the run in the history, and its longest failover for the terminal summary."""
+    outage = max(judgement.failovers, key=lambda failover: failover.seconds, default=None)
+    if judgement.verdict is Verdict.PASS and outage is not None and outage.end_ns is not None:
+        item.user_properties.append((OUTAGE_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), outage.seconds)))
+    record_in_history(item.config, context.run.folder, context.say)
+
+
+def record_in_history(config: pytest.Config, folder: Path, progress: Callable[[str], None]) -> None:
+    """Record the run in ``folder`` in the project's history. A failure is reported to ``progress`` and not raised."""
+    import sqlite3
+
+    from fenceline.report import history
+    path = option(config, "history") or folder.parent.parent / history.NAME
+    try:
+        with history.opened(path) as db:
+            history.record_run(db, folder)
+    except (sqlite3.Error, OSError, history.NoRunFolder) as error:  # must not cost the verdict
+        progress(f"the run could not be recorded in the history {path}: {error}")
+
+
+def _title(item: pytest.Item, context: object) -> str:
+    """Return the scenario's title with its Examples values and its topology."""
+    details = [*map(str, example_row(item).values())]
+    if context.run.topology is not None and context.run.topology.name not in details:
+        details.append(context.run.topology.name)
+    return f"{context.run.info.scenario} ({', '.join(details)})" if details else context.run.info.scenario

@@ -1,0 +1,193 @@
+"""The capabilities that steps require, and the check at collection time that the scenario's topology has them.
+
+In this module a ``definition`` is pytest-bdd's ``StepFunctionContext``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from fenceline.core.errors import FencelineError
+from fenceline.model.documents import parse_yaml
+from fenceline.model.load import TopologyError, load_with_overrides
+from fenceline.model.topology import Topology
+from fenceline.scenario.static_context import StaticContext, static_contexts
+from fenceline.scenario.roles import THE_DC
+from fenceline.stacks.capabilities import missing_capabilities_reason
+
+_GIVEN = re.compile(r'the topology "([^"]+)" is up and "([^"]+)" is answering(, with)?$')
+
+
+def needs(*capabilities: str) -> Callable:
+    """Mark a step function as requiring ``capabilities`` of the scenario's topology.
+
+    In a capability, ``{name}`` is replaced with the step's argument of that name.
+    """
+    def mark(function: Callable) -> Callable:
+        function.needs = capabilities
+        return function
+    return mark
+
+
+def injects(*names: str) -> Callable:
+    """Mark a step function whose own code injects the faults ``names``."""
+    def mark(function: Callable) -> Callable:
+        function.faults = names
+        return function
+    return mark
+
+
+def injected_faults(definition: Any) -> tuple[str, ...]:
+    """Return the names of the faults that the step ``definition`` injects."""
+    return _mark(definition.step_func, "faults")
+
+
+def _mark(function: Any, name: str) -> Any:
+    """Return the mark ``name`` of ``function`` or of what it wraps. A mark may be above or below ``@then``."""
+    while function is not None:
+        if hasattr(function, name):
+            return getattr(function, name)
+        function = getattr(function, "__wrapped__", None)
+    return ()
+
+
+def faults_of(steps: Iterable[Any], definitions: Iterable[Any]) -> list[str]:
+    """Return the names of the faults that a scenario's ``steps`` inject, including deferred ones."""
+    return [name for _, _, _, definition in _matched_steps(steps, tuple(definitions)) for name in injected_faults(definition)]
+
+
+def matches(definition: Any, kind: str, text: str) -> bool:
+    """Return whether the step ``definition`` handles a step of ``kind`` with this ``text``."""
+    return definition.type in (None, kind) and definition.parser.is_matching(text)
+
+
+def _matched_steps(steps: Iterable[Any], definitions: Sequence[Any]) -> Iterator[tuple[Any, str, str, Any]]:
+    """Yield (step, kind, text, definition) for each match of ``steps`` and of the steps that they defer."""
+    for step in steps:
+        for kind, text in step_texts(step, definitions):
+            yield from ((step, kind, text, definition) for definition in definitions if matches(definition, kind, text))
+
+
+def step_texts(step: Any, definitions: Iterable[Any]) -> Iterator[tuple[str, str]]:
+    """Yield (kind, text) of ``step``, and of the When step that it defers in its argument ``sentence``, if any."""
+    yield step.type, step.name
+    for definition in definitions:
+        if matches(definition, step.type, step.name):
+            deferred = (definition.parser.parse_arguments(step.name) or {}).get("sentence")
+            if deferred is not None:
+                yield "when", deferred
+                return
+
+
+def required_capabilities(definition: Any, text: str) -> tuple[str, ...]:
+    """Return the capabilities that the step ``text``, handled by ``definition``, requires."""
+    capabilities = _mark(definition.step_func, "needs")
+    # set on steps that are generated from a fault
+    needs_of = getattr(definition.step_func, "needs_of", lambda arguments: ())
+    arguments = definition.parser.parse_arguments(text) or {}
+    for_dc = ("DC",) if THE_DC in arguments.values() else ()
+    return (*(capability.format(**arguments) for capability in capabilities), *needs_of(arguments), *for_dc)
+
+
+def _fault_capabilities(definition: Any) -> Iterator[str]:
+    """Yield the capabilities that the faults of the step ``definition`` require, whatever their parameters."""
+    from fenceline.faults import FAULTS
+    from fenceline.faults.compatibility import topology_needs
+    for name in injected_faults(definition):
+        yield from topology_needs(FAULTS[name])
+
+
+def topology_of(steps: Iterable[Any], project_folders: Sequence[Path] = ()) -> Topology | None:
+    """Return the topology that a scenario's ``steps`` bring up, with its overrides, or None if they bring up none.
+
+    ``project_folders`` are the project's topology folders.
+
+    Raises:
+        TopologyError: If the topology does not exist, is invalid with the overrides, or lacks the service.
+    """
+    for step in steps:
+        match = _GIVEN.match(step.name)
+        if match is None:
+            continue
+        changes = None
+        if match[3]:
+            try:
+                changes = parse_yaml(step.docstring or "")
+            except yaml.YAMLError as error:
+                raise TopologyError(f"the changes to the topology {match[1]!r} are not YAML: {error}") from error
+        topology = load_with_overrides(match[1], project_folders, changes if isinstance(changes, dict) else None, "the scenario")
+        if match[2] not in topology.services:
+            raise TopologyError(f"the topology {match[1]!r} has no service {match[2]!r}; it has "
+                                f"{', '.join(topology.services) or 'none'}")
+        if topology.stack.start == "never":
+            raise TopologyError(f"the topology {match[1]!r} never starts its cluster software (stack.start): nothing "
+                                "answers there; it is for `fenceline up`")
+        return topology
+    return None
+
+
+def _unknown_reference(definition: Any, text: str, contexts_by_active_node: Iterable[StaticContext]) -> str | None:
+    """Return a message if the step ``text`` names something that does not exist, whichever node is active."""
+    resolve = _mark(definition.step_func, "understand")
+    problems = []
+    for static_context in contexts_by_active_node if resolve else ():
+        try:
+            resolve(static_context, definition.parser.parse_arguments(text) or {})
+            return None
+        except FencelineError as error:
+            problems.append(error.message)
+        except (AttributeError, LookupError, TypeError, ValueError):  # only a running cluster can resolve this step
+            return None
+    return problems[0] if problems else None
+
+
+def _all_injected_faults(matched: Iterable[tuple[Any, str, str, Any]]) -> frozenset[str] | None:
+    """Return all faults that a scenario injects, or None if it has a third-party step, which may inject anything."""
+    names: set[str] = set()
+    for _, kind, text, definition in matched:
+        if kind != "then" and not definition.step_func.__module__.startswith("fenceline.steps."):
+            return None
+        # a generic step takes the fault's name as an argument
+        named = (definition.parser.parse_arguments(text) or {}).get("fault")
+        names |= {*injected_faults(definition), *([named] if named else [])}
+    return frozenset(names)
+
+
+def _nothing_to_heal(definition: Any, faults: frozenset[str] | None) -> str | None:
+    """Return a message if the step ``definition`` heals none of the scenario's ``faults``, otherwise None."""
+    heals = _mark(definition.step_func, "heals")
+    if not heals or faults is None or not faults.isdisjoint(heals):
+        return None
+    return f"this step has nothing to heal in this scenario: it is for {' or '.join(heals)}"
+
+
+def capability_problems(path: Path, feature: Any, definitions: Iterable[Any], project_folders: Sequence[Path] = ()) -> Iterator[str]:
+    """Yield a message for each invalid topology of ``feature``, and each step that its topology does not support.
+
+    Every Examples row is checked. ``project_folders`` are the project's topology folders.
+    """
+    definitions = tuple(definitions)
+    for template in feature.scenarios.values():
+        rows = [row for table in template.examples for row in table.as_contexts()] or [{}]
+        for row in rows:
+            steps = template.render(row).steps
+            try:
+                topology = topology_of(steps, project_folders)
+            except TopologyError as error:
+                yield f"{path}:{template.line_number}: {error}"
+                continue
+            if topology is None:
+                continue
+            candidates = static_contexts(topology, next(match[2] for step in steps if (match := _GIVEN.match(step.name))))
+            matched = list(_matched_steps(steps, definitions))
+            faults = _all_injected_faults(matched)
+            for step, kind, text, definition in matched:
+                problem = missing_capabilities_reason(topology, {*required_capabilities(definition, text), *_fault_capabilities(definition)}) or _unknown_reference(
+                    definition, text, candidates) or _nothing_to_heal(definition, faults)
+                if problem:
+                    yield f"{path}:{step.line_number}: {kind.capitalize()} {text}: {problem}"
