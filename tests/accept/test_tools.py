@@ -12,7 +12,7 @@ from fenceline.config.source.tool_readers import read_with_crmsh, verification_e
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.source.tools import Tools, ToolsError, find_tools
 from fenceline.config.formats.crm.parser import parse_crm
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from tests.accept.clusters import COROSYNC, CRM, GFS
 
@@ -106,7 +106,7 @@ def test_a_cib_against_the_schema_is_told_with_its_line():
             '<crm_config/>\n<nodes/>\n<resources>\n<primitive id="a" class="ocf" provider="heartbeat" type="Dummy"\n'
             ' colour="red"/>\n</resources>\n<constraints/></configuration><status/></cib>\n')
     source = Source("cib.xml", text)
-    told = verification_errors(TOOLS, source, parse_crm(Draft("x", "x"), Source("x", "")), text)
+    told = verification_errors(TOOLS, source, parse_crm(NoteCollector(), Source("x", "")), text)
     assert any(place.startswith("cib.xml:") and "schema" in words for place, words in told), told
 
 
@@ -130,7 +130,7 @@ def test_tools_that_fail_leave_it_to_our_reader_and_say_why():
 def test_a_crmsh_that_makes_nothing_is_no_cib():
     with pytest.raises(ToolsError, match="made no configuration"):
         read_with_crmsh(Said(**{"cib.xml": "<cib><configuration/></cib>"}), Source("crm.txt", CRM), parse_crm(
-            Draft("x", "x"), Source("crm.txt", CRM)))
+            NoteCollector(), Source("crm.txt", CRM)))
 
 
 @in_image
@@ -149,7 +149,7 @@ def test_what_only_a_running_cluster_could_answer_is_not_held_against_a_cib():
         def run(self, script, files):
             return {"made.verified": "warning: Stopping ip until one can be unfenced\nerror: ip: bad value\n"
                     "error: Either configure some or disable STONITH with the stonith-enabled option\n"}
-    told = verification_errors(Tools(), Source("crm", ""), parse_crm(Draft("x", "x"), Source("crm", "")), "<cib/>")
+    told = verification_errors(Tools(), Source("crm", ""), parse_crm(NoteCollector(), Source("crm", "")), "<cib/>")
     assert told == [("crm", "crm_verify: ip: bad value")]
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.pcs.script import parse_pcs
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA, imported, line_of, source
@@ -222,7 +222,7 @@ def test_two_primaries_of_pcs(how):
 
 
 def test_links_that_pcs_sets_up_have_their_options():
-    _, setup = parse_pcs(Draft("x", "x"), source("pcs", "pcs cluster setup c a b link linknumber=1 link_priority=5 "
+    _, setup = parse_pcs(NoteCollector(), source("pcs", "pcs cluster setup c a b link linknumber=1 link_priority=5 "
                                                 "mcastport=5410 link ping_interval=500 odd=1 totem token=4000\n"))
     links = next(setup.all("totem")).all("interface")
     assert [[one.words for one in link.body] for link in links] == [
@@ -235,7 +235,7 @@ def test_a_resource_of_a_later_file_is_said_to_come_too_late():
 
 
 def test_pcs_takes_roles_in_any_case_and_writes_them_as_pacemaker_has_them():
-    root, _ = parse_pcs(Draft("x", "x"), source("p.sh", (
+    root, _ = parse_pcs(NoteCollector(), source("p.sh", (
         "pcs resource create d ocf:linbit:drbd drbd_resource=r --master\npcs resource create v IPaddr2 ip=10.0.0.9\n"
         "pcs constraint colocation add v with master d-master\npcs constraint colocation set v set d-master "
         "role=master\n")))

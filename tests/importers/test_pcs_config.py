@@ -6,7 +6,7 @@ from fenceline.config.lint.diagnostic import run_rules
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.source.source_config import read_source_config
 from fenceline.config.adopt.project_builder import make_project
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.pcs.config_output import parse_pcs_config
 from tests.importers.files import imported, source
 
@@ -165,7 +165,7 @@ def test_a_default_may_have_its_id_behind_it():
 
 
 def test_what_is_not_understood_is_a_note():
-    draft = Draft("x", "x")
+    draft = NoteCollector()
     parse_pcs_config(draft, source("c", NEW.replace("resource 'g' prefers node 'b' with score 50", "'g' likes 'b'")))
     assert [note.partition(":")[2].partition(":")[2] for note in draft.notes] == [
         " 'g' likes 'b' (id: location-g-b): not read"]

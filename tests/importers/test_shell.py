@@ -5,7 +5,7 @@ import random
 import pytest
 
 from fenceline.config.formats.crm.statements import extract_statements
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
 from fenceline.config.formats.shell.variables import Status
 from fenceline.config.formats.source import Source
@@ -24,12 +24,12 @@ class Calls:
 
     def command(self, line, words, text):
         if words[1:2] == ["?"] or words[1:2] == ["ask"]:
-            return Status.YES if any(words[-1] in told for told in self.told) else Status.NO
+            return Status.SUCCESS if any(words[-1] in told for told in self.told) else Status.FAILURE
         self.told.append(show_unknown(" ".join([*words[1:], *(told for _, told in text)])))
         self.lines.append(line)
-        return Status.YES
+        return Status.SUCCESS
 
-    def unread(self, line, text, why):
+    def skipped(self, line, text, why):
         self.left.append(line)
 
 
@@ -193,13 +193,13 @@ PRIMITIVE = "primitive x IPaddr2 params ip=192.168.50.200"
     f"ssh a 'crm configure' <<EOF\n{PRIMITIVE}\nEOF", f"crm configure edit <<EOF\n{PRIMITIVE}\nEOF",
     f"if ! out=$(sudo crm configure {PRIMITIVE} 2>&1); then exit 1; fi", f"echo $(crm configure {PRIMITIVE}) >log"])
 def test_who_hands_a_command_on_does_not_hide_it(call):
-    draft = Draft("x", "x")
+    draft = NoteCollector()
     found = extract_statements(Source("s", f"#!/bin/bash\nyum install -y pcs crm\n{call}\n"), draft)
     assert [text for _, text in found] == [PRIMITIVE] and not draft.notes
 
 
 def test_what_a_filter_makes_of_a_text_is_said_where_nobody_knows_it():
-    draft = Draft("x", "x")
+    draft = NoteCollector()
     assert not extract_statements(Source("s", f"#!/bin/bash\ncat <<EOF | envsubst | crm configure\n{PRIMITIVE}\nEOF\n"), draft)
     assert any(note.startswith("s:2: crm configure ...: not read") for note in draft.notes), draft.notes
 

@@ -1,1 +1,1 @@
-"""From configurations that people have to topologies, and what of them could not be said."""
+"""Convert cluster configuration files to a topology, with a note for everything that is lost or changed."""

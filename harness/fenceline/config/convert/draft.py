@@ -7,22 +7,13 @@ location. Without the notes, a user would assume that the conversion is complete
 from __future__ import annotations
 
 import ipaddress
-import re
-from collections.abc import Collection
-from textwrap import shorten
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fenceline.config.convert import nfs
 from fenceline.config.convert.draft_resources import FALLBACK_NETWORK, CLUSTER_FILESYSTEMS, DraftResources
-from fenceline.config.formats.names import placeholder_hint, identifier, is_address
-from fenceline.core.errors import FencelineError
-from fenceline.core.masking import mask, one_line
+from fenceline.config.formats.names import identifier, is_address
 from fenceline.model.addressing import CLIENT_NAME, longest_prefix
 from fenceline.model.units import format_duration, parse_duration
-
-if TYPE_CHECKING:
-    from fenceline.config.formats.blocks import Directive
-    from fenceline.config.formats.source import Source
 
 #: The machine that mounts the export of an NFS service.
 _NFS_CLIENT = "nfs-client"
@@ -34,7 +25,6 @@ class Draft(DraftResources):
     def __init__(self, name: str, origin: str) -> None:
         super().__init__()
         self._origin = origin
-        self._notes: dict[tuple[str, int, str], None] = {}
         self.raw: dict[str, Any] = {"name": name, "description": f"imported from {origin}", "nodes": {},
                                     "networks": {}, "storage": {}, "stack": {}, "fencing": {"method": "none"},
                                     "services": {}}
@@ -47,23 +37,6 @@ class Draft(DraftResources):
         #: {address of a node on a heartbeat link: location}
         self.link_addresses: dict[str, str] = {}
         self._nodes: dict[str, str] = {}
-
-    def note(self, location: str, text: str) -> None:
-        """Says something about ``place`` (a file's name, or ``name:line``), once."""
-        file_name, _, line = one_line(location).rpartition(":")
-        text = one_line(mask(text))
-        self._notes[(file_name, int(line), text) if file_name and line.isdigit() else (one_line(location), 0, text)] = None
-
-    @property
-    def notes(self) -> list[str]:
-        """What was said, file by file, in the order of their lines."""
-        files = list(dict.fromkeys(name for name, _, _ in self._notes))
-        found = sorted(self._notes, key=lambda note: (files.index(note[0]), note[1]))
-        return [f"{name}{f':{line}' if line else ''}: {text}" for name, line, text in found]
-
-    def error_with_notes(self, text: str) -> FencelineError:
-        """What to raise where nothing is left: ``text`` with the reason of everything that was left out."""
-        return FencelineError("\n  - ".join((text, *self.notes)))
 
     def node(self, source_name: str, location: str) -> str:
         """Return the topology's name for the node ``source_name``, adding the node if it is new.
@@ -156,36 +129,6 @@ class Draft(DraftResources):
         if "agent" in resource and any(other["name"] == resource["name"] and "agent" in other for other in applications):
             del resource["agent"]
             self.note(location, f"{service}: started by an OCF agent, because a script or unit can start only one {resource['name']} on a node")
-
-    def note_unknown(self, source: Source, block: Directive, known: Collection[str]) -> None:
-        """Says what stands in ``block`` and is none of ``known``; of a block what it is about."""
-        for one in block.all_except(known):
-            self.note(source.at(one.line), f"{shorten(' '.join(one.flat()), 100, placeholder=' ...')}: not expressed")
-
-    def parse_seconds(self, text: str, location: str) -> float:
-        """The time ``text``.
-
-        Raises:
-            FencelineError: it is none.
-        """
-        if match := re.fullmatch(r"(\d{1,12})\s*([mu])s(ec)?", text.strip().lower()):  # as heartbeat takes them
-            return int(match[1]) / (1000 if match[2] == "m" else 1_000_000)
-        if match := re.fullmatch(r"(\d{1,9})\s*(sec|m|hr)", text.strip().lower()):
-            return int(match[1]) * {"sec": 1.0, "m": 60.0, "hr": 3600.0}[match[2]]
-        try:
-            return parse_duration(text)
-        except ValueError as error:
-            raise FencelineError(f"{location}: {error}") from error
-
-    def parse_number(self, text: str, location: str) -> int:
-        """The whole number ``text``, which is not below 0.
-
-        Raises:
-            FencelineError: it is none.
-        """
-        if not re.fullmatch(r"\d{1,9}", text):
-            raise FencelineError(f"{location}: {text!r} is no number{placeholder_hint(text)}")
-        return int(text)
 
     def finish(self, heartbeat_networks: int = 1) -> Draft:
         """Add what a topology requires but source files do not have: the networks and failover budgets."""

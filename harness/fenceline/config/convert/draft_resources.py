@@ -10,6 +10,7 @@ from typing import Any
 
 from fenceline.config.convert.mount_options import ext4_options, is_bind, nfs_options
 from fenceline.config.formats.names import placeholder_hint, identifier, drbd_resource_name
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.core.errors import FencelineError
 from fenceline.model.addressing import VIP_FIRST
 
@@ -33,17 +34,17 @@ _MOUNTPOINT = re.compile(r"^/[A-Za-z0-9/_.-]+$")
 _IPV4 = re.compile(r"^\d+\.\d+\.\d+\.\d+(/.*)?$")
 
 
-class DraftResources:
+class DraftResources(NoteCollector):
     """The methods of ``Draft`` that create the resources of a service."""
 
     raw: dict[str, Any]
     drbd_devices: dict[str, str]
     drbd_locations: dict[str, str]
-    note: Callable[[str, str], None]
     helper_node: Callable[[str, str], str]
     _unique_name: Callable[[str, Any], str]
 
     def __init__(self) -> None:
+        super().__init__()
         self._service_net: ipaddress.IPv4Network | None = None
         self._source_addresses: set[ipaddress.IPv4Address] = set()
         self._vips: set[ipaddress.IPv4Address] = set()

@@ -8,7 +8,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.pcs.script import parse_pcs
 from fenceline.config.lint.spelling import VALID_VALUES, misspelled_options
 
@@ -220,7 +220,7 @@ def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     scripts = [file for file in config.files if file.kind == "pcs" and config.corosync is not None
                and file.source is not config.corosync.source]
     for script in scripts:
-        _, setup = parse_pcs(Draft("x", "x"), script.source)
+        _, setup = parse_pcs(NoteCollector(), script.source)
         configured, scripted = (_nodes_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
         for name in configured.keys() & scripted.keys():
             configured_addresses, scripted_addresses = (_ring_addresses(nodes[name]) for nodes in (configured, scripted))

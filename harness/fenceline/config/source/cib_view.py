@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
 from fenceline.config.formats.cib.values import FALSE, TRUE, Settings, is_true, resolve_references, parse_seconds, read_settings
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
@@ -134,9 +134,9 @@ class Cib:
         self.source, self.by_pcs = source, by_pcs
         self.as_written = deep_copy(configuration)
         self.obsolete_properties = upgrade_to_pacemaker_2(self.as_written)
-        self._draft = Draft("x", "x")  # takes notes that nobody reads: the topology's importer makes them again
+        self._notes = NoteCollector()  # discarded: the converter makes the same notes
         self.root = deep_copy(self.as_written)
-        resolve_references(self._draft, source, self.root)
+        resolve_references(self._notes, source, self.root)
         _correct_misspelled_references(self.root)
 
     def at(self, element: Element) -> str:
@@ -148,7 +148,7 @@ class Cib:
 
     def settings(self, element: Element, tag: str) -> Settings:
         """Return the effective name-value pairs of the ``tag`` sets in ``element``."""
-        return read_settings(self._draft, self.source, element, tag)
+        return read_settings(self._notes, self.source, element, tag)
 
     @functools.cached_property
     def properties(self) -> Settings:

@@ -29,7 +29,7 @@ from fenceline.config.convert.corosync import are_addresses, nodes_in, parse_cor
 from fenceline.config.formats.crm.truncation import is_truncated
 from fenceline.config.formats.crm.statements import extract_statements
 from fenceline.config.formats.crm.parser import parse_crm
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.convert.hacf import messaging, runs_pacemaker
 from fenceline.config.convert.keepalivedtext import INCLUDES, directors_of
 from fenceline.config.convert.file_kinds import tool_that_printed
@@ -235,11 +235,11 @@ def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_al
 
 def _use_heartbeat_membership(config: SourceConfig) -> None:
     """Handle Pacemaker on top of Heartbeat: ha.cf takes the place of corosync.conf, and haresources is unused."""
-    draft = Draft("x", "x")
+    collector = NoteCollector()
     ha_cf = config.ha_cf[0]
     if config.corosync is None:
-        config.corosync = BlockFile(ha_cf.source, messaging(draft, ha_cf.source), ha_cf.node)
-        config.unread += [note for note in draft.notes if "not expressed" in note]
+        config.corosync = BlockFile(ha_cf.source, messaging(collector, ha_cf.source), ha_cf.node)
+        config.unread += [note for note in collector.notes if "not expressed" in note]
     config.skipped_files += [(file.source.name, "Heartbeat ignores this file when ha.cf enables crm") for file in config.haresources]
     config.ha_cf, config.haresources = [], []
 
@@ -256,21 +256,21 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
     if file.source.text.rstrip().endswith("\\") or (crm_statements and is_truncated(crm_statements[-1][1])):
         last = file.source.at(len(file.source.text.rstrip().splitlines()))
         raise FencelineError(f"{last}: the text ends in the middle of a statement: the file is truncated")
-    draft = Draft("x", "x")
+    collector = NoteCollector()
     if file.kind == "pcs config":
-        root, votes = parse_pcs_config(draft, file.source)
+        root, votes = parse_pcs_config(collector, file.source)
         if votes is not None and config.corosync is None:
             config.corosync = BlockFile(file.source, votes)
-        config.unread += draft.notes
+        config.unread += collector.notes
         return Cib(file.source, root, by_pcs=True)
     if file.kind == "crm":
-        root, setup = parse_crm(draft, file.source, config.members), None
+        root, setup = parse_crm(collector, file.source, config.members), None
     else:
-        root, setup = parse_pcs(draft, file.source, members=config.members)
+        root, setup = parse_pcs(collector, file.source, members=config.members)
         if setup is not None and config.corosync is None:
             config.corosync = BlockFile(file.source, setup)
     # That command is read separately, as SBD's sysconfig settings.
-    notes = [note for note in draft.notes if "pcs stonith sbd enable" not in note]
+    notes = [note for note in collector.notes if "pcs stonith sbd enable" not in note]
     check_names(file.source, root)
     tool = "crmsh" if file.kind == "crm" else "pcs"
     if tools is None:

@@ -88,7 +88,7 @@ def _block_excerpts(page: Source, block: Block) -> list[DocumentExcerpt]:
 
 def _merge_excerpts(excerpts: Sequence[DocumentExcerpt]) -> DocumentExcerpt:
     return replace(excerpts[0], text="".join(excerpt.text for excerpt in excerpts),
-                   places=tuple(location for excerpt in excerpts for location in excerpt.locations),
+                   locations=tuple(location for excerpt in excerpts for location in excerpt.locations),
                    start_lines=tuple(line for excerpt in excerpts for line in excerpt.start_lines))
 
 

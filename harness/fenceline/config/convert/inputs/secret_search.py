@@ -49,7 +49,7 @@ class _Recorder:
         pairs = [word.partition("=") for word in words if re.match(r"[\w.-]+=", word)]
         self.lines += [f'<nvpair name="{name}" value="{html.escape(value)}"/>' for name, _, value in pairs]
         self.lines += [" ".join(("-", *filter(is_known, words))), *(content for _, content in text)]
-        return Status.GUESS
+        return Status.ASSUMED_SUCCESS
 
-    def unread(self, line: int, text: str, why: str) -> None:
+    def skipped(self, line: int, text: str, reason: str) -> None:
         """Ignore a command that cannot be followed."""

@@ -10,20 +10,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fenceline.config.convert.file_kinds import detect_kind
-from fenceline.config.formats.names import identifier
-from fenceline.config.formats.shell.interpreter import show_unknown
-from fenceline.config.formats.shell.variables import UNKNOWN, is_known
+from fenceline.config.formats.shell.unknown_variables import name_from_variable
 from fenceline.config.formats.source import Source, SplicedSource
 
 #: Keys whose values are only names, so that any other name works as well.
 _NAME_KEYS = re.compile(r"(node|name|ring\d+_addr|host|router_id|lvs_id|interface|unicast_\w+|ucast|bcast|group|on)\b")
 #: Substitutes for required values. keepalived's default priority is the most neutral choice.
 _SUBSTITUTES = {"priority": "100"}
-#: Parameters without which a fence device would fence the wrong nodes.
-_TARGET_PARAMETERS = ("pcmk_host_list", "pcmk_host_map")
 _ATTRIBUTE = re.compile(r"""\s([\w:-]+)=("[^"]*"|'[^']*')""")
-#: name=value, in crm and pcs.
-_PAIR = re.compile(r"""\s([\w-]+)=("[^"]*"|'[^']*'|\S*)""")
 
 
 def resolve_unknown_values(sources: Sequence[Source]) -> tuple[list[Source], list[tuple[str, str]]]:
@@ -59,36 +53,36 @@ class _UnknownValueFilter:
         return text
 
     def _remove_unknown(self, number: int, text: str, names: Sequence[str], key: str) -> str:
-        def has(fragment: str) -> bool:
+        def has_unknown(fragment: str) -> bool:
             return any(f"${name}" in fragment for name in names)
 
-        def called(fragment: str, subject: str) -> str:
+        def substitute_names(fragment: str, subject: str) -> str:
             for name in names:
-                substitute = _name_from_variable(name)
+                substitute = name_from_variable(name)
                 fragment, count = re.subn(rf"{re.escape(f'${name}')}(?!\w)", substitute, fragment)
                 if count:
                     self._note(number, subject, [name], f"named {substitute} in the topology")
             return fragment
 
         def attribute(match: re.Match[str]) -> str:
-            if not has(match[2]):
+            if not has_unknown(match[2]):
                 return match[0]
             if match[1] in ("name", "domain", "ref", "device"):
-                return f" {match[1]}={called(match[2], match[1])}"
+                return f" {match[1]}={substitute_names(match[2], match[1])}"
             return self._note(number, match[1], names)
         if self._is_xml:
             return _ATTRIBUTE.sub(attribute, text)
         if self._is_haresources:
             preferred_node, *rest = text.split()
-            for resource in filter(has, rest):
+            for resource in filter(has_unknown, rest):
                 self._note(number, resource.partition("::")[0] if "::" in resource else "a resource", names)
-            return " ".join([called(preferred_node, "node"), *(resource for resource in rest if not has(resource))])
+            return " ".join([substitute_names(preferred_node, "node"), *(resource for resource in rest if not has_unknown(resource))])
         if match := re.search(r"\{([^{}]*)\}", text):  # a block in one line
-            inner = called(match[1], key) if _NAME_KEYS.match(key) else self._note(number, key, names)
+            inner = substitute_names(match[1], key) if _NAME_KEYS.match(key) else self._note(number, key, names)
             return f"{text[:match.start()]}{{ {inner} }}{text[match.end():]}"
         block = self._blocks[-1] if self._blocks else ""
         if "{" in text or _NAME_KEYS.match(key) or _NAME_KEYS.match(block) and len(text.split()) == 1:
-            return called(text, block if key.startswith("$") else key)
+            return substitute_names(text, block if key.startswith("$") else key)
         if key in _SUBSTITUTES:
             self._note(number, key, names, f"replaced by {_SUBSTITUTES[key]}")
             return f"{key} {_SUBSTITUTES[key]}"
@@ -99,31 +93,3 @@ class _UnknownValueFilter:
         for name in names:
             self._notes.append((self._original.at(number), f"{subject}: ${name} is known only at run time: {outcome}"))
         return ""
-
-
-def _name_from_variable(variable: str) -> str:
-    """Derive a name from the ``variable`` that would hold it."""
-    return re.sub(r"^(?=\d)", "node", identifier(variable, "unknown"))
-
-
-def name_unknown_variables(text: str) -> str:
-    """Replace each unknown variable in ``text`` with a name derived from it."""
-    return UNKNOWN.sub(lambda match: _name_from_variable(match[1]), text)
-
-
-def is_optional_pair(pair: str) -> bool:
-    """Return whether a resource is still meaningful without ``pair``, a ``name=value``."""
-    name, sign, _ = pair.partition("=")
-    return bool(sign) and is_known(name) and name not in _TARGET_PARAMETERS
-
-
-def drop_unknown_pairs(text: str) -> tuple[str, list[str]]:
-    """Drop the optional ``name=value`` pairs with unknown values from a statement. Return (the rest, the pairs)."""
-    dropped: list[str] = []
-
-    def pair(match: re.Match[str]) -> str:
-        if is_known(match[2]) or not is_optional_pair(match[0].strip()):
-            return match[0]
-        dropped.append(show_unknown(match[0].strip()))
-        return ""
-    return _PAIR.sub(pair, text), dropped

@@ -38,9 +38,9 @@ class _FileCollector:
 
     def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
         """Ignore a command."""
-        return Status.GUESS
+        return Status.ASSUMED_SUCCESS
 
-    def unread(self, line: int, text: str, why: str) -> None:
+    def skipped(self, line: int, text: str, reason: str) -> None:
         """Ignore a skipped command, which the pcs or crm parser reports."""
 
 
@@ -80,6 +80,6 @@ def files_written_by(script: Source) -> Iterator[tuple[str, Source]]:
         locations = tuple(script.at(line) for line, _ in lines)
         unknown = tuple((number, name) for number, (_, text) in enumerate(lines, 1) for name in UNKNOWN.findall(text))
         if isinstance(script, DocumentExcerpt):
-            yield base_name, replace(script, name=written.name, text=written.text, places=locations, unknown=unknown)
+            yield base_name, replace(script, name=written.name, text=written.text, locations=locations, unknown=unknown)
         else:
             yield base_name, SplicedSource(written.name, written.text, locations, unknown=unknown)

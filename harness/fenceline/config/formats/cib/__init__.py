@@ -1,0 +1,1 @@
+"""Build, normalise and read Pacemaker's cluster information base (CIB)."""

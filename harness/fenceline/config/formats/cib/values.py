@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.limits import Allowance
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -28,7 +28,7 @@ FALSE = ("false", "off", "no", "n", "0")
 BOOLEANS = (*TRUE, *FALSE)
 
 
-def resolve_references(draft: Draft, source: Source, configuration: Element) -> None:
+def resolve_references(notes: NoteCollector, source: Source, configuration: Element) -> None:
     """Expand ``id-ref`` references and resource templates, and copy group and clone parameters to their primitives.
 
     ``configuration`` is changed in place.
@@ -49,7 +49,7 @@ def resolve_references(draft: Draft, source: Source, configuration: Element) -> 
             continue
         target = by_id.get((node.tag, node.get("id-ref")))
         if target is None or any(inner is node for inner in walk(target)):
-            draft.note(source.at(node.line), f"<{node.tag}> id-ref={node.get('id-ref')}: there is no such element")
+            notes.note(source.at(node.line), f"<{node.tag}> id-ref={node.get('id-ref')}: there is no such element")
         else:
             node.attributes = {**target.attributes, **node.attributes}
             node.children = target.children
@@ -76,7 +76,7 @@ def _operation_key(op: Element) -> tuple[str, str]:
     return op.get("name"), "" if role in ("started", "slave", "unpromoted") else role
 
 
-def read_settings(draft: Draft, source: Source, element: Element, tag: str) -> Settings:
+def read_settings(notes: NoteCollector, source: Source, element: Element, tag: str) -> Settings:
     """Merge the ``tag`` sets of ``element``. The set with the highest score wins, then the first."""
     merged: Settings = {}
     blocks = sorted(element.all(tag), key=lambda block: (block.get("id") != "cib-bootstrap-options",
@@ -86,7 +86,7 @@ def read_settings(draft: Draft, source: Source, element: Element, tag: str) -> S
         for pair in block.all("nvpair"):
             name, location = pair.get("name"), source.at(pair.line)
             if rule is not None:
-                draft.note(location, f"{format_pair(name, pair.get('value'))}: depends on a rule: not expressed")
+                notes.note(location, f"{format_pair(name, pair.get('value'))}: depends on a rule: not expressed")
             elif name:
                 merged.setdefault(name, (pair.get("value"), location))
     return merged
@@ -143,16 +143,16 @@ def parse_seconds(text: str) -> float | None:
     return None
 
 
-def convert_duration(draft: Draft, text: str, location: str) -> str:
+def convert_duration(notes: NoteCollector, text: str, location: str) -> str:
     """Convert a Pacemaker duration to a topology duration. An invalid one becomes 20s, with a note."""
     time = parse_seconds(text)
     if time is not None and not re.fullmatch(r"[\d.]+\s*d", text.strip().lower()):
         return format_duration(time)
-    draft.note(location, f"{text!r} is not a valid duration: replaced by 20s")
+    notes.note(location, f"{text!r} is not a valid duration: replaced by 20s")
     return "20s"
 
 
-def parse_score(draft: Draft, text: str, location: str) -> int:
+def parse_score(notes: NoteCollector, text: str, location: str) -> int:
     """Parse a score, with INFINITY as one million.
 
     Raises:
@@ -161,5 +161,5 @@ def parse_score(draft: Draft, text: str, location: str) -> int:
     normalised = text.strip().upper()
     if normalised.lstrip("+-") in ("INF", "INFINITY"):
         return -INFINITY if normalised.startswith("-") else INFINITY
-    magnitude = min(draft.parse_number(text.strip().lstrip("+-") or "0", location), INFINITY)
+    magnitude = min(notes.parse_number(text.strip().lstrip("+-") or "0", location), INFINITY)
     return -magnitude if normalised.startswith("-") else magnitude

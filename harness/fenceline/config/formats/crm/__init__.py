@@ -1,0 +1,1 @@
+"""Parse crm shell syntax into a CIB."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 
-from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
 from fenceline.config.formats.cib.builder import (
     CibBuilder,
     add_element,
@@ -23,10 +22,8 @@ from fenceline.config.formats.cib.builder import (
 from fenceline.config.formats.cib.values import node_attribute_note
 from fenceline.config.formats.crm.clauses import SET_KEYWORDS, parse_clauses, cib_score, parse_value_set
 from fenceline.config.formats.crm.statements import extract_statements, add_node_statements
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.shell.other_tools import note_other_tools
-from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
@@ -37,7 +34,7 @@ _SECTIONS = {"node": "nodes", "cluster_property_set": "crm_config", "tag": "tags
 _ORDER_KINDS = ("mandatory", "optional", "serialize")
 
 
-def parse_crm(notes: Draft, source: Source, members: Sequence[str] = ()) -> Element:
+def parse_crm(notes: NoteCollector, source: Source, members: Sequence[str] = ()) -> Element:
     """Parse ``source`` into a ``<configuration>`` element. ``members`` are the nodes that another file lists.
 
     Raises:
@@ -57,7 +54,7 @@ def parse_crm(notes: Draft, source: Source, members: Sequence[str] = ()) -> Elem
 
 
 class _Parser:
-    def __init__(self, notes: Draft, source: Source) -> None:
+    def __init__(self, notes: NoteCollector, source: Source) -> None:
         self._notes, self._source = notes, source
         self.builder = CibBuilder()
         self._statements: dict[str, Callable[[list[str], int], None]] = {
@@ -377,18 +374,3 @@ class _Parser:
         for name in names:
             add_element(block, "resource_ref", line, id=name.partition(":")[0])
         return block
-
-
-def _read(notes: Draft, files: Files) -> None:
-    source, corosync = files["crm"][0], corosync_of(notes, files)
-    import_cib(notes, source, parse_crm(notes, source), corosync)
-
-
-register_file_kind(FileKind(
-    name="crm", order=70, label="crm shell text (crm configure show)", precedence=1, read=_read, companions=BESIDE,
-    concatenates=True,
-    pattern=re.compile(rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
-                     r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
-                     r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?configure\s+)?"
-                     r"((?<=configure )[\"']?\$[@*{]|(primitive|rsc_template)\s+\S+\s+\S+|"
-                     r"property\s+(\$id=\S+\s+)?(cib-bootstrap-options:|\w+-[\w-]+=))", re.MULTILINE)))

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 
 from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.formats.crm.truncation import OPTION_STATEMENTS
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.inputs.unknown_values import drop_unknown_pairs
+from fenceline.config.formats.notes import NoteCollector
+from fenceline.config.formats.shell.unknown_variables import drop_unknown_pairs
 from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
 from fenceline.config.formats.shell.variables import UNKNOWN, Status, is_known
@@ -51,7 +51,7 @@ def _is_shell_script(source: Source) -> bool:
     return source.text.startswith("#!") or bool(_CRM_CALL.search(source.text))
 
 
-def extract_statements(source: Source, notes: Draft | None = None) -> list[tuple[int, str]]:
+def extract_statements(source: Source, notes: NoteCollector | None = None) -> list[tuple[int, str]]:
     """Return (line, one-line text) for each statement in ``source``. Skipped commands are reported to ``notes``."""
     if isinstance(source, JoinedSource) and len({_is_shell_script(part) for part in source.parts}) > 1:
         combined, offset = [], 0  # a mix of crm output and scripts that call crm
@@ -121,7 +121,7 @@ class _StatementCollector:
 
     commands = frozenset({"crm"})
 
-    def __init__(self, source: Source, notes: Draft | None) -> None:
+    def __init__(self, source: Source, notes: NoteCollector | None) -> None:
         self._source, self._notes = source, notes
         self.files: dict[str, list[tuple[int, str]]] = {}
         self.statements: list[tuple[int, str]] = []
@@ -133,7 +133,7 @@ class _StatementCollector:
                                                                                      ["resource", "show"]):
             name = next((word for word in words[1 if words[0] == "?" else 2:] if not word.startswith("-")), "")
             exists = any(name in text.split()[1:2] for _, text in self.statements)
-            return Status.YES if exists or not name else Status.NO
+            return Status.SUCCESS if exists or not name else Status.FAILURE
         if words[:2] == ["configure", "load"] and (text or words[-1] in self.files):
             text, words = text or self.files[words[-1]], ["configure"]
         if words == ["configure", "edit"] and text:
@@ -156,7 +156,7 @@ class _StatementCollector:
                 self._note(line, f"crm {' '.join(words[:2])}: not read: the node that it runs on is not known")
         elif not _QUERY.match(" ".join(words)):
             self._note(line, f"crm {' '.join(words[:4])}: not read")
-        return Status.YES
+        return Status.SUCCESS
 
     def add_statement(self, number: int, text: str) -> None:
         """Record one ``crm configure`` statement."""
@@ -180,7 +180,7 @@ class _StatementCollector:
         elif words[0] not in _SESSION_COMMANDS:
             self.statements.append((number, text))
 
-    def unread(self, line: int, text: str, reason: str) -> None:
+    def skipped(self, line: int, text: str, reason: str) -> None:
         """Add a note for a skipped command, unless it is only a query."""
         words = text.split()
         if not _QUERY.match(" ".join(words[words.index("crm") + 1:] if "crm" in words else words)):

@@ -1,0 +1,1 @@
+"""Parse pcs commands and ``pcs config`` output into a CIB."""

@@ -7,7 +7,6 @@ import shlex
 from collections.abc import Iterator
 
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
 from fenceline.config.formats.cib.builder import (
     CibBuilder,
     Word,
@@ -18,8 +17,7 @@ from fenceline.config.formats.cib.builder import (
     add_pairs,
     split_pairs,
 )
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
@@ -291,7 +289,7 @@ def _split(text: str) -> list[str]:
         return text.split()
 
 
-def parse_pcs_config(notes: Draft, source: Source) -> tuple[Element, Directive | None]:
+def parse_pcs_config(notes: NoteCollector, source: Source) -> tuple[Element, Directive | None]:
     """Return (the ``<configuration>`` element, a corosync.conf with the quorum settings or None).
 
     Each line that is not understood gets a note.
@@ -321,20 +319,3 @@ def _lines(source: Source) -> Iterator[tuple[int, int, str, str]]:
             section = head[1]
         elif text and section:
             yield number, indent, section, text
-
-
-def _read(draft: Draft, files: Files) -> None:
-    source, corosync = files["pcs config"][0], corosync_of(draft, files)
-    root, votes = parse_pcs_config(draft, source)
-    if votes is not None and corosync is None:
-        corosync = (source, votes)
-        votes.body = [*(votes.body or ()), Directive(("totem",), 0, [Directive(("token", "1000"), 0),
-                                                                     Directive(("token_coefficient", "0"), 0)])]
-        draft.note(source.name, "pcs config says nothing of timing and links: token 1s, one heartbeat network (give "
-                                "corosync.conf along)")
-    import_cib(draft, source, root, corosync)
-
-
-register_file_kind(FileKind(
-    name="pcs config", order=85, label="what pcs config prints", precedence=3, read=_read, companions=BESIDE,
-    pattern=re.compile(r"^Pacemaker Nodes:\s*$", re.MULTILINE)))

@@ -11,20 +11,18 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from fenceline.config.formats.pcs import cluster, constraints, removal
 from fenceline.config.formats.pcs import resources
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
 from fenceline.config.formats.cib.builder import (
     Word,
     add_element,
     line_of,
 )
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.shell.other_tools import note_other_tools
-from fenceline.config.convert.inputs.unknown_values import is_optional_pair, name_unknown_variables
+from fenceline.config.formats.shell.unknown_variables import is_optional_pair, name_unknown_variables
 from fenceline.config.formats.pcs.state import PcsState
-from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
 from fenceline.config.formats.shell.variables import Status, is_known
 from fenceline.config.formats.source import Source
@@ -95,12 +93,12 @@ def pcs_calls(source: Source) -> list[PcsCall]:
     Raises:
         FencelineError: As for ``parse_pcs``.
     """
-    handler = _PcsHandler(Draft("x", "x"), source)
+    handler = _PcsHandler(NoteCollector(), source)
     interpret_script(source, handler)
     return handler.calls
 
 
-def parse_pcs(notes: Draft, source: Source, with_timeouts: bool = True,
+def parse_pcs(notes: NoteCollector, source: Source, with_timeouts: bool = True,
              members: Sequence[str] = ()) -> tuple[Element, Directive | None]:
     """Parse a pcs script.
 
@@ -136,13 +134,13 @@ class _PcsHandler:
 
     commands = frozenset({"pcs"})
 
-    def __init__(self, notes: Draft, source: Source, with_timeouts: bool = True) -> None:
+    def __init__(self, notes: NoteCollector, source: Source, with_timeouts: bool = True) -> None:
         self._notes, self._source = notes, source
         self.state = PcsState(notes, source, with_timeouts)
         self.calls: list[PcsCall] = []
         self.files: dict[str, list[tuple[int, str]]] = {}
 
-    def unread(self, line: int, text: str, reason: str) -> None:
+    def skipped(self, line: int, text: str, reason: str) -> None:
         """Add a note for a skipped pcs call."""
         # Stop at the first value or option, which may be a password.
         shown = itertools.takewhile(lambda word: "=" not in word and not word.startswith("-"), text.split()[:6])
@@ -161,17 +159,17 @@ class _PcsHandler:
             self._notes.note(self._source.at(line), show_unknown(
                 f"pcs {' '.join(words[:3])}: {word}: unknown variable: not read"))
             if needs_all_arguments or not is_optional_pair(word):
-                return Status.GUESS
+                return Status.ASSUMED_SUCCESS
             words = [other for other in words if other is not word]
         if not words:
-            return Status.GUESS
+            return Status.ASSUMED_SUCCESS
         is_update = words[:3] == ["cluster", "config", "update"]
         if len(words) == 1 or (words[1] in ("show", "config", "status") and not is_update) or (
                 words[0] in ("status", "config")):
             positional = [word for word in words[2:] if not word.startswith("-")]
             return self._exists(positional[0]) if positional else self._cluster_exists()
         self._run(words)
-        return Status.YES
+        return Status.SUCCESS
 
     def _name_unknown_variables(self, words: list[str]) -> list[str]:
         """Replace unknown variables that stand for a cluster, node or address with names derived from them.
@@ -195,12 +193,12 @@ class _PcsHandler:
     def _exists(self, name: str) -> Status:
         """Answer a query for ``name``, assuming that the cluster was empty before the script."""
         exists = any(name == element.get("id") for element in self.state.builder.root.walk())
-        return Status.YES if exists else Status.NO
+        return Status.SUCCESS if exists else Status.FAILURE
 
     def _cluster_exists(self) -> Status:
         """Answer a query for the cluster's existence. A script that sets one up finds none until then."""
         has_setup = re.search(r"\bcluster\s+setup\b", self._source.text)
-        return Status.NO if has_setup and self.state.setup is None else Status.YES
+        return Status.FAILURE if has_setup and self.state.setup is None else Status.SUCCESS
 
     def _run(self, words: list[str]) -> None:
         self.calls.append(PcsCall(self.state.line, tuple(words)))
@@ -250,19 +248,3 @@ def _options_last(words: list[str]) -> list[str]:
         (options if rest[0].startswith("--") else leading).extend(rest[:word_count])
         del rest[:word_count]
     return [*leading, *rest, *options]
-
-
-def _read(notes: Draft, files: Files) -> None:
-    source, corosync = files["pcs"][0], corosync_of(notes, files)
-    root, setup = parse_pcs(notes, source, with_timeouts=False)
-    if setup is not None and corosync is None:
-        corosync = (source, setup)
-    import_cib(notes, source, root, corosync)
-
-
-register_file_kind(FileKind(
-    name="pcs", order=80, label="a script of pcs commands", precedence=2, read=_read, companions=BESIDE, concatenates=True,
-    pattern=re.compile(rf"^\s*({HISTORY_PREFIX}|"
-                     r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
-                     r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
-                     r"((cluster|resource|stonith|property|constraint|quorum|node)\b|[\"']?\$[@*{])", re.MULTILINE)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.builder import CibBuilder
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import JoinedSource, Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
@@ -14,7 +14,7 @@ class PcsState:
     """The state of one pcs script. The current command is at ``line``, starts with ``command``, and has the ``verb``.
     """
 
-    def __init__(self, notes: Draft, source: Source, with_timeouts: bool) -> None:
+    def __init__(self, notes: NoteCollector, source: Source, with_timeouts: bool) -> None:
         self._notes, self._source = notes, source
         self.builder = CibBuilder()
         #: The equivalent corosync.conf, or None until the script sets up a cluster.

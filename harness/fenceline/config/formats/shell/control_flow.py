@@ -47,7 +47,7 @@ class CommandHandler(Protocol):
             text: The numbered lines of its standard input.
         """
 
-    def unread(self, line: int, text: str, reason: str) -> None:
+    def skipped(self, line: int, text: str, reason: str) -> None:
         """Report that the command ``text`` was skipped."""
 
 
@@ -61,19 +61,19 @@ class Jump(Exception):
 class ControlFlow:
     """The part of the interpreter that evaluates lists, conditionals and loops."""
 
-    _reader: CommandHandler
-    _values: Variables
+    _handler: CommandHandler
+    _variables: Variables
     _words: WordExpander
 
     def _list(self, node: Node) -> Status:
         left, right = node.named_children[0], node.named_children[-1]
-        status = self._any(left)
+        status = self._execute(left)
         is_and = any(child.type == "&&" for child in node.children)
-        if status is Status.OPEN:
-            return self._run_all_branches([right]) if self._tests_hostname(left) else self._unread(right)
-        if (status is Status.NO) == is_and:
+        if status is Status.UNKNOWN:
+            return self._run_all_branches([right]) if self._tests_hostname(left) else self._skip(right)
+        if (status is Status.FAILURE) == is_and:
             return status
-        return self._any(right)
+        return self._execute(right)
 
     def _if(self, node: Node) -> Status:
         condition, branch, state = [], [], "if"
@@ -85,29 +85,29 @@ class ControlFlow:
                 others.append(child)
             elif child.is_named:
                 (condition if state == "if" else branch).append(child)
-        status = [self._any(child) for child in condition][-1:] or [Status.OPEN]
-        if status[0] in (Status.OPEN, Status.GUESS) and not any(
-                self._words.text_of(child).split()[0] in self._reader.commands for child in condition):
+        status = [self._execute(child) for child in condition][-1:] or [Status.UNKNOWN]
+        if status[0] in (Status.UNKNOWN, Status.ASSUMED_SUCCESS) and not any(
+                self._words.text_of(child).split()[0] in self._handler.commands for child in condition):
             if any(map(self._tests_hostname, condition)):
                 return self._run_all_branches([*branch, *others])
             if any(_IS_YES.search(self._words.text_of(child)) for child in condition):
-                return [Status.YES, *(self._any(child) for child in branch)][-1]
+                return [Status.SUCCESS, *(self._execute(child) for child in branch)][-1]
             for child in (*branch, *others):
-                self._unread(child)
-            return Status.OPEN
-        if status[0] is not Status.NO:
-            return [Status.YES, *(self._any(child) for child in branch)][-1]
+                self._skip(child)
+            return Status.UNKNOWN
+        if status[0] is not Status.FAILURE:
+            return [Status.SUCCESS, *(self._execute(child) for child in branch)][-1]
         for child in others:
             if child.type == "else_clause":
                 return self._block(child)
             inner = self._if(child)
-            if inner is not Status.NO:
+            if inner is not Status.FAILURE:
                 return inner
-        return Status.NO if node.type == "elif_clause" else Status.YES
+        return Status.FAILURE if node.type == "elif_clause" else Status.SUCCESS
 
     def _tests_hostname(self, condition: Node) -> bool:
         """Return whether ``condition`` tests the name of the host that runs the script."""
-        return _HOSTNAME.search(self._values.expand(self._words.text_of(condition))) is not None
+        return _HOSTNAME.search(self._variables.expand(self._words.text_of(condition))) is not None
 
     def _run_all_branches(self, branches: Sequence[Node]) -> Status:
         """Run all ``branches``, since the script runs on every node and each branch configures the same cluster.
@@ -119,7 +119,7 @@ class ControlFlow:
                 if child.type == "elif_clause":
                     self._if(child)
                 else:
-                    self._any(child)
+                    self._execute(child)
             except Jump:
                 pass  # the jump affects only that node
         queue = list(branches)
@@ -127,28 +127,28 @@ class ControlFlow:
             queue += child.named_children
             if child.type == "variable_assignment" and child.named_children[0].type == "variable_name":
                 name = self._words.text_of(child.named_children[0])
-                self._values.by_name[name] = unknown(name)
-        return Status.OPEN
+                self._variables.by_name[name] = unknown(name)
+        return Status.UNKNOWN
 
     def _while(self, node: Node) -> Status:
         condition, body = node.named_children[0], node.named_children[-1]
         until = self._words.text_of(node).startswith("until")
-        if not re.search(r"=|\bread\b", body_text := self._words.text_of(body)) and not any(map(self._matters, body_text.split())):
-            return Status.YES  # a wait loop, assumed to end
+        if not re.search(r"=|\bread\b", body_text := self._words.text_of(body)) and not any(map(self._is_relevant, body_text.split())):
+            return Status.SUCCESS  # a wait loop, assumed to end
         for _ in range(_MAX_ITERATIONS):
-            status = self._any(condition)
-            if status in (Status.OPEN, Status.GUESS):
-                return self._unread(body)
-            if (status is Status.NO) != until:
-                return Status.YES
+            status = self._execute(condition)
+            if status in (Status.UNKNOWN, Status.ASSUMED_SUCCESS):
+                return self._skip(body)
+            if (status is Status.FAILURE) != until:
+                return Status.SUCCESS
             if self._run_iteration(body):
-                return Status.YES
-        return self._unread(body, _ENDLESS)
+                return Status.SUCCESS
+        return self._skip(body, _ENDLESS)
 
     def _run_iteration(self, body: Node) -> bool:
         """Run one iteration, and return whether it ends the loop."""
         try:
-            self._any(body)
+            self._execute(body)
         except Jump as jump:
             if jump.keyword not in ("break", "continue"):
                 raise
@@ -161,27 +161,27 @@ class ControlFlow:
         head = re.search(r"\(\((.*?);(.*?);(.*)\)\)", self._words.text_of(node).partition("\ndo")[0].partition("; do")[0],
                          re.DOTALL)
         if head is None:
-            return self._unread(node)
-        self._values.arithmetic(head[1] or "0")
+            return self._skip(node)
+        self._variables.arithmetic(head[1] or "0")
         for _ in range(_MAX_ITERATIONS):
-            status = evaluate_test(f"(({head[2].strip() or 1}))", self._values)
-            if status is Status.OPEN:
-                return self._unread(body)
-            if status is Status.NO or self._run_iteration(body):
-                return Status.YES
-            self._values.arithmetic(head[3] or "0")
-        return self._unread(body, _ENDLESS)
+            status = evaluate_test(f"(({head[2].strip() or 1}))", self._variables)
+            if status is Status.UNKNOWN:
+                return self._skip(body)
+            if status is Status.FAILURE or self._run_iteration(body):
+                return Status.SUCCESS
+            self._variables.arithmetic(head[3] or "0")
+        return self._skip(body, _ENDLESS)
 
     def _for(self, node: Node) -> Status:
         name, *values, body = node.named_children
-        words = [word for child in values for word in self._words.expand(child)] if values else self._values.expand_parameter("@")
+        words = [word for child in values for word in self._words.expand(child)] if values else self._variables.expand_parameter("@")
         if not all(map(is_known, words)):
-            return self._unread(body, "the values of its loop are not known")
+            return self._skip(body, "the values of its loop are not known")
         for word in words:
-            self._values.by_name[self._words.text_of(name)] = word
+            self._variables.by_name[self._words.text_of(name)] = word
             if self._run_iteration(body):
                 break
-        return Status.YES
+        return Status.SUCCESS
 
     def _case(self, node: Node) -> Status:
         value, *items = node.named_children
@@ -191,14 +191,14 @@ class ControlFlow:
                 return self._run_all_branches([child for item in items for child in _branch_commands(item)])
             if all(map(_MENU_ENTRY.match, map(self._words.text_of, items))):
                 return self._run_all_branches([child for item in items for child in _branch_commands(item)])
-            relevant_items = [item for item in items if any(map(self._matters, self._words.text_of(item).split()))]
-            if len(relevant_items) == 1 and self._values.is_argument(text):
+            relevant_items = [item for item in items if any(map(self._is_relevant, self._words.text_of(item).split()))]
+            if len(relevant_items) == 1 and self._variables.is_argument(text):
                 # setup.sh init|status: assume the one argument that configures the cluster
-                return [Status.YES, *(self._any(child) for child in relevant_items[0].named_children[1:])][-1]
-            return self._unread(node)
+                return [Status.SUCCESS, *(self._execute(child) for child in relevant_items[0].named_children[1:])][-1]
+            return self._skip(node)
         for item in items:
             cut = next((index for index, child in enumerate(item.children) if child.type == ")"), 0)
             patterns = [self._words.text_of(child) for child in item.children[:cut] if child.is_named]
-            if any(re.fullmatch(glob_to_regex(child, self._values.expand), text, re.DOTALL) for child in patterns):
-                return [Status.YES, *(self._any(child) for child in item.children[cut + 1:] if child.is_named)][-1]
-        return Status.YES
+            if any(re.fullmatch(glob_to_regex(child, self._variables.expand), text, re.DOTALL) for child in patterns):
+                return [Status.SUCCESS, *(self._execute(child) for child in item.children[cut + 1:] if child.is_named)][-1]
+        return Status.SUCCESS

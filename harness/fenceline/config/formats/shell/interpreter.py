@@ -111,10 +111,10 @@ class _WorkBudget:
 
 class _Interpreter(Streams):
     def __init__(self, text: bytes, handler: CommandHandler, effort: _WorkBudget) -> None:
-        self._text, self._reader, self._budget = text, handler, effort
+        self._text, self._handler, self._budget = text, handler, effort
         self._executed_substitutions: set[tuple[int, str]] = set()
-        self._values = Variables(self._substitute, effort.spend)
-        self._words = WordExpander(text, self._values, self._substitute)
+        self._variables = Variables(self._substitute, effort.spend)
+        self._words = WordExpander(text, self._variables, self._substitute)
         self._functions: dict[str, Node] = {}
         self._depth = 0
         self._input: list[tuple[int, str]] = []
@@ -125,40 +125,40 @@ class _Interpreter(Streams):
         self._dispatch: dict[str, Callable[[Node], Status]] = {
             "variable_assignment": self._assign, "declaration_command": self._declare, "command": self._command,
             "redirected_statement": self._redirected, "pipeline": self._pipeline, "list": self._list,
-            "negated_command": lambda node: ~self._any(node.named_children[0]), "if_statement": self._if,
+            "negated_command": lambda node: ~self._execute(node.named_children[0]), "if_statement": self._if,
             "while_statement": self._while, "for_statement": self._for, "case_statement": self._case,
             "function_definition": self._define, "compound_statement": self._block,
-            "test_command": lambda node: evaluate_test(self._words.text_of(node), self._values),
+            "test_command": lambda node: evaluate_test(self._words.text_of(node), self._variables),
             "do_group": self._block, "subshell": self._block, "variable_assignments": self._block,
-            "else_clause": self._block, "comment": lambda node: Status.YES, "c_style_for_statement": self._c_style_for,
-            "unset_command": self._unset, "ERROR": self._unread}
+            "else_clause": self._block, "comment": lambda node: Status.SUCCESS, "c_style_for_statement": self._c_style_for,
+            "unset_command": self._unset, "ERROR": self._skip}
 
     def run_all(self, root: Node) -> None:
         """Run the whole script."""
         for index, statement in enumerate(root.named_children):
             try:
-                self._any(statement)
+                self._execute(statement)
             except Jump as jump:
                 if jump.keyword == "exit":
                     for later in root.named_children[index + 1:]:
-                        self._unread(later, "the script exits before it")
+                        self._skip(later, "the script exits before it")
                     return
             except RecursionError:
-                self._unread(statement, "it calls itself")
+                self._skip(statement, "it calls itself")
 
-    def _any(self, node: Node) -> Status:
+    def _execute(self, node: Node) -> Status:
         self._budget.begin(node)
-        return self._dispatch.get(node.type, self._unread)(node)
+        return self._dispatch.get(node.type, self._skip)(node)
 
     def _block(self, node: Node) -> Status:
         if self._words.text_of(node).startswith("(("):
-            return evaluate_test(self._words.text_of(node), self._values)
-        status = Status.YES
+            return evaluate_test(self._words.text_of(node), self._variables)
+        status = Status.SUCCESS
         for child in node.named_children:
-            status = self._any(child)
+            status = self._execute(child)
         return status
 
-    def _unread(self, node: Node, reason: str = "it depends on values known only at run time") -> Status:
+    def _skip(self, node: Node, reason: str = "it depends on values known only at run time") -> Status:
         """Report the commands in ``node`` as skipped, and mark the variables that it assigns as unknown."""
         stack, reported_lines = [node], set()
         if self._output is not None:
@@ -168,23 +168,23 @@ class _Interpreter(Streams):
             stack += reversed(child.named_children)
             if child.type == "variable_assignment" and child.named_children[0].type == "variable_name":
                 name = self._words.text_of(child.named_children[0])
-                self._values.by_name[name] = unknown(name)
-            elif child.type == "command" and any(self._matters(word) for word in self._words.text_of(child).split()[:4]):
-                self._reader.unread(child.start_point[0] + 1, self._words.text_of(child), reason)
+                self._variables.by_name[name] = unknown(name)
+            elif child.type == "command" and any(self._is_relevant(word) for word in self._words.text_of(child).split()[:4]):
+                self._handler.skipped(child.start_point[0] + 1, self._words.text_of(child), reason)
                 reported_lines.add(child.start_point[0] + 1)
         # After a syntax error, the parser may treat the rest of the script as plain text.
         for number, line in enumerate(self._words.text_of(node).splitlines() if node.type == "ERROR" else (),
                                       node.start_point[0] + 1):
-            if number not in reported_lines and any(map(self._matters, line.split()[:2])):
-                self._reader.unread(number, line.strip(), "the text before it cannot be parsed")
-        return Status.OPEN
+            if number not in reported_lines and any(map(self._is_relevant, line.split()[:2])):
+                self._handler.skipped(number, line.strip(), "the text before it cannot be parsed")
+        return Status.UNKNOWN
 
-    def _matters(self, name: str) -> bool:
+    def _is_relevant(self, name: str) -> bool:
         """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a command.
         """
         body = self._functions.get(name)
-        return name in self._reader.commands or (body is not None and any(
-            re.search(rf"\b{re.escape(command)}\b", self._words.text_of(body)) for command in self._reader.commands))
+        return name in self._handler.commands or (body is not None and any(
+            re.search(rf"\b{re.escape(command)}\b", self._words.text_of(body)) for command in self._handler.commands))
 
     # statements
 
@@ -195,20 +195,20 @@ class _Interpreter(Streams):
             " ".join(self._words.expand(value[0], splits=False)) if value else "")
         if name.type == "subscript":
             key = " ".join(self._words.expand(name.named_children[-1], splits=False))
-            previous = self._values.by_name.setdefault(self._words.text_of(name.named_children[0]), {})
+            previous = self._variables.by_name.setdefault(self._words.text_of(name.named_children[0]), {})
             if isinstance(previous, dict):
                 previous[key] = str(assigned)
             elif isinstance(previous, list) and key.isdigit():
                 previous[int(key):int(key) + 1] = [str(assigned)]
-            return Status.YES
-        if isinstance(assigned, str) and self._values.is_argument(assigned):  # VIP=$1: messages should name VIP
-            self._values.arguments.add(self._words.text_of(name))
+            return Status.SUCCESS
+        if isinstance(assigned, str) and self._variables.is_argument(assigned):  # VIP=$1: messages should name VIP
+            self._variables.arguments.add(self._words.text_of(name))
             assigned = unknown(self._words.text_of(name))
-        previous = self._values.by_name.get(self._words.text_of(name), [] if isinstance(assigned, list) else "")
+        previous = self._variables.by_name.get(self._words.text_of(name), [] if isinstance(assigned, list) else "")
         if appends and type(previous) is type(assigned):
             assigned = {**previous, **assigned} if isinstance(assigned, dict) else previous + assigned
-        self._values.by_name[self._words.text_of(name)] = assigned
-        return Status.YES
+        self._variables.by_name[self._words.text_of(name)] = assigned
+        return Status.SUCCESS
 
     def _array(self, node: Node) -> list[str] | dict[str, str]:
         words = [word for child in node.named_children for word in self._words.expand(child)]
@@ -223,22 +223,22 @@ class _Interpreter(Streams):
             if child.type not in ("variable_assignment", "variable_name"):
                 key, sign, value = " ".join(self._words.expand(child, splits=False)).partition("=")
                 if sign and is_known(key):
-                    self._values.by_name[key] = value
+                    self._variables.by_name[key] = value
                 continue
             if is_local:
-                self._shadowed.setdefault(name, self._values.by_name.get(name))
+                self._shadowed.setdefault(name, self._variables.by_name.get(name))
             if child.type == "variable_assignment":
                 self._assign(child)
             elif is_local:
-                self._values.by_name[name] = {} if "-A" in text else ""
+                self._variables.by_name[name] = {} if "-A" in text else ""
             else:
-                self._values.by_name.setdefault(name, {} if "-A" in text else "")
-        return Status.YES
+                self._variables.by_name.setdefault(name, {} if "-A" in text else "")
+        return Status.SUCCESS
 
     def _unset(self, node: Node) -> Status:
         for child in node.named_children:
-            self._values.by_name[self._words.text_of(child)] = ""
-        return Status.YES
+            self._variables.by_name[self._words.text_of(child)] = ""
+        return Status.SUCCESS
 
     def _command(self, node: Node, text: Sequence[tuple[int, str]] = ()) -> Status:
         words: list[str] = []
@@ -259,74 +259,74 @@ class _Interpreter(Streams):
         while words and (words[0] in _PREFIX_COMMANDS or (words[0].startswith("-") and len(words) > 1)):
             words = words[2:] if words[0] in ("-u", "-g") else words[1:]
         name = words[0].rpartition("/")[2] if words else ""
-        if name in self._reader.commands:
+        if name in self._handler.commands:
             words = [Word(name, line_of(words[0], node.start_point[0] + 1)), *words[1:]]
             # For a wrapper function that only passes on its arguments, report the caller's line.
             line = node.start_point[0] + 1
             if "$@" in self._words.text_of(node):
                 line = next((word_line for word in words if (word_line := line_of(word, line)) != line), line)
-            return self._reader.command(line, words, text)
+            return self._handler.command(line, words, text)
         if name in self._functions:
             return self._function(name, words[1:], text)
         if name in ("exit", "return", "break", "continue"):
             raise Jump(name)
         if name == "xargs" and text:
             commands = xargs_commands(words, [line for _, line in text])
-            return [Status.YES, *(self._call(command, (), node) for command in commands)][-1]
-        if name not in _PRINT_COMMANDS and (nested := wrapped_commands(words, text, self._reader.commands)):
+            return [Status.SUCCESS, *(self._call(command, (), node) for command in commands)][-1]
+        if name not in _PRINT_COMMANDS and (nested := wrapped_commands(words, text, self._handler.commands)):
             return [self._call(command, stdin, node) for command, stdin in nested][-1]
         if name == "set" and "--" in words:
-            self._values.positional = words[words.index("--") + 1:]
-        elif name == "shift" and self._values.positional is not None:
-            del self._values.positional[:int(words[1]) if words[1:] and words[1].isdigit() else 1]
+            self._variables.positional = words[words.index("--") + 1:]
+        elif name == "shift" and self._variables.positional is not None:
+            del self._variables.positional[:int(words[1]) if words[1:] and words[1].isdigit() else 1]
         elif name == "let":
             for word in words[1:-1]:
-                self._values.arithmetic(word)
-            return evaluate_test(f"(({words[-1]}))", self._values)
+                self._variables.arithmetic(word)
+            return evaluate_test(f"(({words[-1]}))", self._variables)
         elif name in ("read", "mapfile", "readarray"):
             return self._read(words, text, node)
         elif name in ("test", "["):
-            return evaluate_test(self._words.text_of(node), self._values)
+            return evaluate_test(self._words.text_of(node), self._variables)
         elif name == "printf" and words[1:2] == ["-v"]:
-            self._values.by_name["".join(words[2:3])] = command_output([name, *words[3:]]) or ""
+            self._variables.by_name["".join(words[2:3])] = command_output([name, *words[3:]]) or ""
         elif name in ("true", ":", "set", "shift", "trap", *_PRINT_COMMANDS):
             if self._output is not None and name in _PRINT_COMMANDS:
                 terminator = "" if name == "printf" or words[1:2] == ["-n"] else "\n"
                 self._output.append(Word((command_output(words) or "") + terminator, node.start_point[0] + 1))
-            return Status.YES
+            return Status.SUCCESS
         elif self._output is not None and text and (output := apply_filter(
                 words, "\n".join(line for _, line in text))) is not None:
             lines = text if words == ["cat"] else [(node.start_point[0] + 1, line) for line in output.splitlines()]
             self._output += [Word(line + "\n", number) for number, line in lines]
-            return Status.YES
+            return Status.SUCCESS
         elif self._output is not None:
             self._output.append(unknown(name) + "\n")
-        return Status.NO if name == "false" else Status.OPEN if name in _INSPECTING_COMMANDS else Status.GUESS
+        return Status.FAILURE if name == "false" else Status.UNKNOWN if name in _INSPECTING_COMMANDS else Status.ASSUMED_SUCCESS
 
     def _function(self, name: str, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
         if self._depth >= _MAX_CALL_DEPTH:
             raise RecursionError
-        outer_arguments, self._values.positional, outer_input = self._values.positional, words, self._input
+        outer_arguments, self._variables.positional, outer_input = self._variables.positional, words, self._input
         self._input, self._depth = list(text), self._depth + 1
         outer_shadowed, self._shadowed = self._shadowed, {}
         try:
-            return self._any(self._functions[name])
+            return self._execute(self._functions[name])
         except Jump as jump:
             if jump.keyword != "return":
                 raise
-            return Status.GUESS
+            return Status.ASSUMED_SUCCESS
         finally:
-            self._values.positional, self._input, self._depth = outer_arguments, outer_input, self._depth - 1
+            self._variables.positional, self._input, self._depth = outer_arguments, outer_input, self._depth - 1
             for variable, value in self._shadowed.items():
                 if value is None:
-                    self._values.by_name.pop(variable, None)
+                    self._variables.by_name.pop(variable, None)
                 else:
-                    self._values.by_name[variable] = value
+                    self._variables.by_name[variable] = value
             self._shadowed = outer_shadowed
 
     def _define(self, node: Node) -> Status:
         self._functions[self._words.text_of(node.named_children[0])] = node.named_children[-1]
-        return Status.YES
+        return Status.SUCCESS
 
     def _read(self, words: list[str], text: Sequence[tuple[int, str]], node: Node) -> Status:
         """Run ``read`` on ``text`` or on the enclosing loop's input, or ``mapfile`` on all lines."""
@@ -335,10 +335,10 @@ class _Interpreter(Streams):
                  if not name.startswith("-") and not re.fullmatch(option_with_value, option)]
         lines = list(text) or self._input
         if words[0] != "read":
-            self._values.by_name.update(dict.fromkeys(names[-1:], [line for _, line in lines]))
-            return Status.YES
+            self._variables.by_name.update(dict.fromkeys(names[-1:], [line for _, line in lines]))
+            return Status.SUCCESS
         if not lines:
-            return Status.NO
+            return Status.FAILURE
         separators = next((" ".join(self._words.expand(child.named_children[-1], splits=False)) if len(child.named_children) > 1 else ""
                    for child in node.named_children if child.type == "variable_assignment"
                    and self._words.text_of(child.named_children[0]) == "IFS"), None)
@@ -346,13 +346,13 @@ class _Interpreter(Streams):
             lines = [(lines[0][0], "\n".join(line for _, line in lines))]  # -d '' reads the whole input
         line = lines.pop(0)[1]
         if any(re.fullmatch(r"-\w*a\w*", word) for word in words):
-            self._values.by_name.update(dict.fromkeys(names, self._values.split(line, separators=separators)))
-            return Status.YES
-        fields = self._values.split(line, len(names) or 1, separators)
+            self._variables.by_name.update(dict.fromkeys(names, self._variables.split(line, separators=separators)))
+            return Status.SUCCESS
+        fields = self._variables.split(line, len(names) or 1, separators)
         for index, name in enumerate(names or ["REPLY"]):
-            self._values.by_name[name] = "".join(fields[index:index + 1]).rstrip() if separators != "" else "".join(
+            self._variables.by_name[name] = "".join(fields[index:index + 1]).rstrip() if separators != "" else "".join(
                 fields[index:index + 1])
-        return Status.YES
+        return Status.SUCCESS
 
     def _substitute(self, command: str) -> str:
         """Return the output of a command substitution, or an unknown value.
@@ -364,15 +364,15 @@ class _Interpreter(Streams):
         self._budget.spend(len(script))
         root = _parser().parse(script).root_node
         body = root.named_children
-        shell = _Interpreter(script, self._reader, self._budget)
-        shell._values.by_name, shell._values.positional = self._values.by_name, self._values.positional
-        call = (line, self._values.expand(command))
-        has_handled_command = any(re.match(rf"(?:\w+ )?{name}\s+\w", command) for name in self._reader.commands)
+        shell = _Interpreter(script, self._handler, self._budget)
+        shell._variables.by_name, shell._variables.positional = self._variables.by_name, self._variables.positional
+        call = (line, self._variables.expand(command))
+        has_handled_command = any(re.match(rf"(?:\w+ )?{name}\s+\w", command) for name in self._handler.commands)
         if has_handled_command and call not in self._executed_substitutions:
             self._executed_substitutions.add(call)  # out=$(crm configure ...) may be expanded twice, but runs once
             shell.run_all(root)
         if len(body) > 1 and all(child.type == "variable_assignment" for child in body[:-1]):
-            shell._values.by_name = dict(self._values.by_name)  # $(IFS=,; echo "${A[*]}")
+            shell._variables.by_name = dict(self._variables.by_name)  # $(IFS=,; echo "${A[*]}")
             for child in body[:-1]:
                 shell._assign(child)
             body = body[-1:]
@@ -395,7 +395,7 @@ class _Interpreter(Streams):
             output_text = apply_filter(words, "\n".join(line for _, line in shell._heredoc_lines(herestring)))
             return unknown(f"({command[:30]})") if output_text is None else output_text
         if words[:1] == ["expr"]:
-            return self._values.arithmetic(" ".join(words[1:]))
+            return self._variables.arithmetic(" ".join(words[1:]))
         if words and words[0] in self._functions:
             return self._output_of_function(words)
         if len(words) > 1 and " ".join(words[:-1]) in _LOOKUP_COMMANDS and is_known(words[-1]):
@@ -405,8 +405,8 @@ class _Interpreter(Streams):
     def _output_of_statement(self, node: Node, functions: dict[str, Node]) -> str:
         """Return the output of a command list or a conditional, such as ``[ $i = 1 ] && echo x``."""
         self._functions, self._output = functions, []
-        status = self._any(node)
-        return unknown("run-time output") if status is Status.OPEN else "".join(self._output).rstrip("\n")
+        status = self._execute(node)
+        return unknown("run-time output") if status is Status.UNKNOWN else "".join(self._output).rstrip("\n")
 
     def _output_of_function(self, words: list[str]) -> str:
         """Return the output of a function of the script."""

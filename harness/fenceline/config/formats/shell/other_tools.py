@@ -6,7 +6,7 @@ import re
 from textwrap import shorten
 
 from fenceline.config.formats.cib.builder import logical_lines
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 
 
@@ -28,7 +28,7 @@ _CALL = re.compile(r"(?:^|[;&|({`'\"]|\b(?:sudo|then|do|else|\$\())\s*(?:/\S*/)?
                    rf"({'|'.join(_CHANGES)})\s+([^;&|]*)")
 
 
-def note_other_tools(notes: Draft, source: Source, parsed_tool: str) -> None:
+def note_other_tools(notes: NoteCollector, source: Source, parsed_tool: str) -> None:
     """Add a note for each change that the script makes with a tool other than ``parsed_tool`` (crm or pcs)."""
     for line, text in logical_lines(source):
         for match in _CALL.finditer(text):

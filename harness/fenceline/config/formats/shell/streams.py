@@ -27,7 +27,7 @@ class Streams(ControlFlow):
     #: The captured output, while a command substitution is evaluated.
     _output: list[str] | None
     _functions: dict[str, Node]
-    _matters: Callable[[str], bool]
+    _is_relevant: Callable[[str], bool]
     _substitute: Callable[[str], str]
     _command: Callable[..., Status]
 
@@ -45,22 +45,22 @@ class Streams(ControlFlow):
                         and any(token.type in (">", ">>") for token in redirect.children)), [])
         if output_path and (output_lines := self._printed_lines(node)) is not None:
             appends = any(token.type == ">>" for redirect in redirects for token in redirect.children)
-            self._reader.files[output_path[0]] = [*(self._reader.files.get(output_path[0], ()) if appends else ()), *output_lines]
-            return Status.YES
+            self._handler.files[output_path[0]] = [*(self._handler.files.get(output_path[0], ()) if appends else ()), *output_lines]
+            return Status.SUCCESS
         input_path = next((self._words.expand(redirect.named_children[-1]) for redirect in redirects if redirect.type == "file_redirect"
                      and any(token.type == "<" for token in redirect.children)), [])
-        if input_path and input_path[0] in self._reader.files:
-            text = self._reader.files[input_path[0]]
+        if input_path and input_path[0] in self._handler.files:
+            text = self._handler.files[input_path[0]]
         substitution = next((redirect.named_children[-1] for redirect in redirects if redirect.type == "file_redirect"
                      and redirect.named_children[-1].type == "process_substitution"), None)
         if substitution is not None:  # < <(command)
             output = self._substitute(self._words.text_of(substitution)[2:-1])
             if not is_known(output):
-                return self._unread(body)
+                return self._skip(body)
             text = [(substitution.start_point[0] + 1, line) for line in output.splitlines()]
         if text is None:
-            return self._any(body)
-        if after and not (body.type == "command" and {*self._all_words(body)[:2]} & self._reader.commands):
+            return self._execute(body)
+        if after and not (body.type == "command" and {*self._all_words(body)[:2]} & self._handler.commands):
             rest = after[0].named_children if after[0].type == "pipeline" else after
             return self._run_with_input(after[0], text) if after[0].type == "list" else self._pipe_through([body, *rest], text)
         return self._run_with_input(body, text)
@@ -70,10 +70,10 @@ class Streams(ControlFlow):
         if node.type == "pipeline":  # the rest of `cat <<EOF | ...`
             return self._pipe_through(node.named_children, text)
         if node.type == "command":
-            return Status.YES if self._handle_tee(node, text) else self._command(node, text)
+            return Status.SUCCESS if self._handle_tee(node, text) else self._command(node, text)
         before, self._input = self._input, text
         try:
-            return self._any(node)
+            return self._execute(node)
         finally:
             self._input = before
 
@@ -81,8 +81,8 @@ class Streams(ControlFlow):
         """If ``node`` is tee, write ``text`` to its files and return True."""
         words = [word for word in self._all_words(node) if word != "sudo"] if node.type == "command" else []
         for name in (word for word in words[1:] if not word.startswith("-")) if words[:1] == ["tee"] else ():
-            before = self._reader.files.get(name, ()) if "-a" in words else ()
-            self._reader.files[name] = [*before, *text]
+            before = self._handler.files.get(name, ()) if "-a" in words else ()
+            self._handler.files[name] = [*before, *text]
         return words[:1] == ["tee"]
 
     def _pipe_through(self, stages: Sequence[Node], text: list[tuple[int, str]]) -> Status:
@@ -96,9 +96,9 @@ class Streams(ControlFlow):
             words = [word for word in self._all_words(stage) if word != "sudo"] if stage.type == "command" else []
             output = apply_filter(words, "\n".join(line for _, line in text))
             if output is None or not text:
-                return self._unread(last)
+                return self._skip(last)
             text = [(text[min(index, len(text) - 1)][0], line) for index, line in enumerate(output.splitlines())]
-        return Status.YES
+        return Status.SUCCESS
 
     def _heredoc_lines(self, node: Node) -> list[tuple[int, str]]:
         if node.type == "herestring_redirect":
@@ -109,26 +109,26 @@ class Streams(ControlFlow):
         if body is None:
             return []
         text = self._words.text_of(body)
-        text = text if self._words.text_of(start)[:1] in ("'", '"', "\\") else self._values.expand(text)
+        text = text if self._words.text_of(start)[:1] in ("'", '"', "\\") else self._variables.expand(text)
         first, text = body.start_point[0] + 1, text.rstrip("\t")  # the indentation of the closing delimiter
         return [(number, line.lstrip("\t")) for number, line in enumerate(text.splitlines(), first)]
 
     def _pipeline(self, node: Node) -> Status:
         text: list[tuple[int, str]] | None = None
-        status = Status.YES
+        status = Status.SUCCESS
         stages = node.named_children
         if len(stages) > 1 and (known := self._printed_lines(stages[0], True) or self._block_output(stages[0])) is not None:
             return self._pipe_through(stages[1:], known)
         for stage in stages:
             output = self._printed_lines(stage, stage is not stages[-1])
             if output is None:
-                status = self._run_with_input(stage, text) if text is not None else self._any(stage)
+                status = self._run_with_input(stage, text) if text is not None else self._execute(stage)
             text = output
         # `pcs resource | grep -q web` asks whether the resource exists.
         first, last = (self._words.text_of(stage) for stage in (stages[0], stages[-1]))
         grep = re.fullmatch(r"grep\s+(?:-\w+\s+)*[\"']?([\w.-]+)[\"']?.*", last, re.DOTALL)
-        if grep and first.split()[0] in self._reader.commands:
-            return self._reader.command(node.start_point[0] + 1, [first.split()[0], "?", grep[1]], ())
+        if grep and first.split()[0] in self._handler.commands:
+            return self._handler.command(node.start_point[0] + 1, [first.split()[0], "?", grep[1]], ())
         return status
 
     def _block_output(self, node: Node) -> list[tuple[int, str]] | None:
@@ -136,12 +136,12 @@ class Streams(ControlFlow):
         print.
         """
         words = self._words.text_of(node).split()
-        if any(map(self._matters, words)) or not (
+        if any(map(self._is_relevant, words)) or not (
                 node.type in ("compound_statement", "subshell", *COMPOUND_STATEMENTS) or words[0] in self._functions):
             return None
         before, self._output = self._output, []
         try:
-            self._any(node)
+            self._execute(node)
             lines: list[tuple[int, str]] = []
             ended = True
             for chunk in self._output:

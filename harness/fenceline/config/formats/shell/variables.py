@@ -48,10 +48,10 @@ def is_known(text: str) -> bool:
 class Status(Enum):
     """The exit status of a command: success, failure, assumed success, or unknown."""
 
-    YES, NO, GUESS, OPEN = range(4)
+    SUCCESS, FAILURE, ASSUMED_SUCCESS, UNKNOWN = range(4)
 
     def __invert__(self) -> Status:
-        return {Status.YES: Status.NO, Status.NO: Status.YES, Status.GUESS: Status.NO}.get(self, self)
+        return {Status.SUCCESS: Status.FAILURE, Status.FAILURE: Status.SUCCESS, Status.ASSUMED_SUCCESS: Status.FAILURE}.get(self, self)
 
 
 class Variables:
@@ -244,10 +244,10 @@ def evaluate_test(text: str, values: Variables) -> Status:
     inner = re.sub(r"^(\[\[?|test\b)\s*|\s*\]\]?$", "", text)
     if inner.startswith("(("):
         return _status_of_number(values.arithmetic(inner[2:-2]))
-    for sign, short_circuit in (("||", Status.YES), ("-o", Status.YES), ("&&", Status.NO), ("-a", Status.NO)):
+    for sign, short_circuit in (("||", Status.SUCCESS), ("-o", Status.SUCCESS), ("&&", Status.FAILURE), ("-a", Status.FAILURE)):
         if f" {sign} " in inner:
             results = [_evaluate_simple_test(part, values, text.startswith("[[")) for part in inner.split(f" {sign} ")]
-            return short_circuit if short_circuit in results else Status.OPEN if Status.OPEN in results else ~short_circuit
+            return short_circuit if short_circuit in results else Status.UNKNOWN if Status.UNKNOWN in results else ~short_circuit
     return _evaluate_simple_test(inner, values, text.startswith("[["))
 
 
@@ -257,30 +257,30 @@ def _evaluate_simple_test(text: str, values: Variables, has_patterns: bool) -> S
     raw_words = split_condition(text)
     words = [unquote(word, values.expand) for word in raw_words]
     if not all(map(is_known, words)):
-        return Status.OPEN
+        return Status.UNKNOWN
     if len(words) == 1:
-        return Status.YES if words[0] else Status.NO
+        return Status.SUCCESS if words[0] else Status.FAILURE
     if len(words) == 2 and words[0] in ("-n", "-z"):
-        return Status.YES if bool(words[1]) == (words[0] == "-n") else Status.NO
+        return Status.SUCCESS if bool(words[1]) == (words[0] == "-n") else Status.FAILURE
     if len(words) != 3:
-        return Status.OPEN
+        return Status.UNKNOWN
     left, sign, right = words
     if sign in ("=", "==", "!="):
         is_equal = re.fullmatch(glob_to_regex(raw_words[2], values.expand), left, re.DOTALL) is not None if has_patterns else left == right
-        return Status.YES if is_equal == (sign != "!=") else Status.NO
+        return Status.SUCCESS if is_equal == (sign != "!=") else Status.FAILURE
     if sign == "=~":
         return _match_regex(left, match_operand_to_regex(raw_words[2], values.expand), values)
-    return _status_of_number(values.arithmetic(f"{left} {_COMPARISONS[sign]} {right}")) if sign in _COMPARISONS else Status.OPEN
+    return _status_of_number(values.arithmetic(f"{left} {_COMPARISONS[sign]} {right}")) if sign in _COMPARISONS else Status.UNKNOWN
 
 
 def _match_regex(text: str, regex: str, values: Variables) -> Status:
     try:
         match = re.search(regex, text)
     except re.error:
-        return Status.OPEN
+        return Status.UNKNOWN
     values.by_name["BASH_REMATCH"] = [match[0], *(group or "" for group in match.groups())] if match else []
-    return Status.YES if match else Status.NO
+    return Status.SUCCESS if match else Status.FAILURE
 
 
 def _status_of_number(number: str) -> Status:
-    return Status.OPEN if not is_known(number) else Status.NO if number == "0" else Status.YES
+    return Status.UNKNOWN if not is_known(number) else Status.FAILURE if number == "0" else Status.SUCCESS

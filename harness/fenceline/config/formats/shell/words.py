@@ -22,7 +22,7 @@ class WordExpander:
     """Expands words of the script ``text``. ``substitute`` returns the output of a command substitution."""
 
     def __init__(self, text: bytes, values: Variables, substitute: Callable[[str], str]) -> None:
-        self._text, self._values, self._substitute = text, values, substitute
+        self._text, self._variables, self._substitute = text, values, substitute
 
     def text_of(self, node: Node) -> str:
         """Return the source text of ``node``, which may belong to a function of the enclosing script."""
@@ -38,7 +38,7 @@ class WordExpander:
         fields: list[str] = []
         in_field = False
         for piece, quoted in self._pieces(node):
-            parts = piece if quoted or not splits else [word for item in piece for word in self._values.split(item)]
+            parts = piece if quoted or not splits else [word for item in piece for word in self._variables.split(item)]
             if not quoted and splits and piece and piece[0][:1].isspace():
                 in_field = False
             for index, part in enumerate(parts):
@@ -51,8 +51,8 @@ class WordExpander:
                 in_field = False
         raw = self.text_of(node)
         if splits and "{" in raw and raw[:1] not in ("'", '"', "$"):
-            fields = [Word(item, line) for word in fields for item in _expand_braces(word, self._values.spend)]
-        self._values.spend(sum(map(len, fields)) + _WORD_COST * len(fields))
+            fields = [Word(item, line) for word in fields for item in _expand_braces(word, self._variables.spend)]
+        self._variables.spend(sum(map(len, fields)) + _WORD_COST * len(fields))
         return fields
 
     def _pieces(self, node: Node) -> Iterator[tuple[list[str], bool]]:
@@ -63,18 +63,18 @@ class WordExpander:
                 yield from self._pieces(child)
         elif node.type == "string":
             array_match = re.fullmatch(r'"\$(?:\{(!?\w+\[@\](?::[\d:]+)?|@(?::[\d:]+)?)\}|(@))"', text)
-            yield (self._values.expand_parameter(array_match[1] or array_match[2]) if array_match else [self._values.expand(text[1:-1].replace(
+            yield (self._variables.expand_parameter(array_match[1] or array_match[2]) if array_match else [self._variables.expand(text[1:-1].replace(
                 "\\\n", ""))]), True
         elif node.type == "raw_string":
             yield [text[1:-1]], True
         elif node.type == "ansi_c_string":
             yield [unescape(text[2:-1])], True
         elif node.type in ("simple_expansion", "expansion"):
-            yield self._values.expand_parameter(text[2:-1] if text.startswith("${") else text[1:]), False
+            yield self._variables.expand_parameter(text[2:-1] if text.startswith("${") else text[1:]), False
         elif node.type == "command_substitution":
             yield [self._substitute(text.strip("`") if text.startswith("`") else text[2:-1])], False
         elif node.type == "arithmetic_expansion":
-            yield [self._values.arithmetic(text[3:-2])], False
+            yield [self._variables.arithmetic(text[3:-2])], False
         else:
             yield [re.sub(r"\\(.)", r"\1", text, flags=re.DOTALL)], True
 

@@ -1,0 +1,1 @@
+"""Convert a Pacemaker configuration to a topology."""
