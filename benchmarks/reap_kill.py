@@ -22,7 +22,7 @@ import time
 from pathlib import Path
 
 from fenceline.journal.journal import open_entries
-from fenceline.journal.reap import reap
+from fenceline.machines.reaper import reap
 from fenceline.host import process
 
 ROOT = Path(__file__).resolve().parents[1]

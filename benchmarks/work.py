@@ -23,7 +23,7 @@ from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.progress import Progress
 from fenceline.faults import FaultControl
 from fenceline.machines.drivers import make_clock
-from fenceline.machines.virtual.work import PROFILES, Work
+from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 
@@ -78,13 +78,13 @@ def measure(driver: str, runs: int, prepare: Callable[[Cluster], None] = lambda 
     return json.loads(said)
 
 
-def fit(wanted: dict[str, float]) -> Work:
+def fit(wanted: dict[str, float]) -> WorkCosts:
     """The prices with which each kind of work takes as long as ``wanted`` (us), or as near as they come to it."""
     free = PROFILES["free"]
-    names = [field.name for field in fields(Work) if field.name not in ("clock", "block")]
+    names = [field.name for field in fields(WorkCosts) if field.name not in ("clock", "block")]
     raised = {name: getattr(free, name) + 100_000 for name in names}
 
-    def times(work: Work) -> dict[str, float]:
+    def times(work: WorkCosts) -> dict[str, float]:
         PROFILES["free"] = work
         return measure("virtual", 1)
     base = times(free)

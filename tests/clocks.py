@@ -11,7 +11,7 @@ from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.wait import poll_until
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.sockets import VirtualPoller
+from fenceline.machines.virtual.network.sockets import VirtualPoller
 
 #: What an event log stamps with by itself.
 now_ns = HOST_CLOCK.now_ns

@@ -190,7 +190,7 @@ class FakeFabric(BridgeRules):
     it; ``run`` is given ``answer``'s word."""
 
     namespace = "fl-00000000"
-    is_of_host = True
+    is_on_host = True
 
     def __init__(self, cluster: FakeCluster) -> None:
         self.cluster = cluster

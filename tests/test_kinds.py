@@ -122,7 +122,7 @@ def test_a_stack_from_outside_is_a_module_and_an_entry_point(tmp_path):
 
 #: Who may name a driver of machines, and why. Only ever shorter.
 DRIVERS_ALLOWED = {
-    "harness/fenceline/machines/virtual/build.py": "machines in virtual time are User-Mode Linux too: of the same sources",
+    "harness/fenceline/machines/virtual/kernel_build.py": "machines in virtual time are User-Mode Linux too: of the same sources",
     "reports/history.py": "a saved run has its driver's name, by which one knows whose times were no host's",
 }
 

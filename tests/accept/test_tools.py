@@ -24,10 +24,10 @@ class Said(Tools):
     """Tools that say what they are told to."""
 
     def __init__(self, **files):
-        self.files, self.asked = files, []
+        self.files, self.deferred_jobs = files, []
 
     def run(self, script, files):
-        self.asked.append(dict(files))
+        self.deferred_jobs.append(dict(files))
         return {"said": "", **self.files}
 
 

@@ -21,7 +21,7 @@ from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import load_profile
 from fenceline.core.errors import HostError
 from fenceline.journal.journal import open_entries
-from fenceline.journal.reap import reap
+from fenceline.machines.reaper import reap
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.clocks import PATIENCE

@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.daemons.resource_agent import once
 from fenceline.daemons.seeding import seed_daemon
-from fenceline.guest.base import base_seed
+from fenceline.guest.base_seed import base_seed
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import make_key
 from fenceline.model.common_impacts import services_on

@@ -34,7 +34,7 @@ def test_an_agent_is_another_until_it_is_healed(cluster, name, parameters, seen)
     assert "mount --bind /run/fenceline-agent-web/program /usr/lib/ocf/resource.d/heartbeat/nginx" in str(
         cluster.sessions[NODE].commands[0])
     with pytest.raises(FaultError, match="still not its own"):
-        active.fault._gone(cluster)
+        active.fault._on_kernel_exit(cluster)
     probe(cluster, 3, 0.05)
     with ticking(cluster):
         cluster.faults.heal(active)

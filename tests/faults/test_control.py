@@ -21,7 +21,7 @@ from fenceline.model.load import load_with_overrides
 class Trouble:
     """Goes wrong where ``bad`` says, and writes down what it saw."""
 
-    bad: Annotated[str, Text("which part goes wrong")] = ""
+    bad_sectors: Annotated[str, Text("which part goes wrong")] = ""
     name: ClassVar[str] = "trouble"
     seen: ClassVar[list] = []
 
@@ -34,7 +34,7 @@ class Trouble:
 
     def _at(self, word, cluster):
         self.seen.append((word, [entry.undo["name"] for entry in open_entries(cluster.journal.path)]))
-        if self.bad == word:
+        if self.bad_sectors == word:
             raise ClusterError(f"{word} went wrong")
 
     def inject(self, cluster):
@@ -158,7 +158,7 @@ def test_what_an_older_fault_kept_from_being_healed_is_healed_after_it(cluster, 
     older, _ = (cluster.faults.inject(Trouble(word)) for word in ("", "held up"))
 
     def heal(self, cluster):
-        if self.bad and not older.healed:
+        if self.bad_sectors and not older.healed:
             raise ClusterError("too slow to join")
     monkeypatch.setattr(Trouble, "heal", heal)
     assert cluster.faults.heal_all() == [] and cluster.faults.active == []

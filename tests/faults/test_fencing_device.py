@@ -9,7 +9,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault; from fenceline.faults import bmc
 from fenceline.fencing.bmc import BmcMode
-from fenceline.fencing.client import ask_bmc
+from fenceline.fencing.client import query_bmc
 from fenceline.machines.protocol import Power
 from fenceline.model.impact import Impact
 from tests.fencing.conftest import bench, shared_bench  # noqa: F401 - fixtures
@@ -33,8 +33,8 @@ LATE = {"fence-device-slow": {"seconds": 60}, "fence-device-early": {"seconds": 
 def cluster(bench, monkeypatch):  # noqa: F811
     monkeypatch.setattr(bmc, "_LAMP_TIMEOUT_S", 0.3)  # here it lights up before the device has answered
     # a busy host has its time
-    monkeypatch.setattr(bmc, "ask_bmc",
-                        lambda *asked, patience=1.0: ask_bmc(*asked, patience=max(patience, 20.0)))
+    monkeypatch.setattr(bmc, "query_bmc",
+                        lambda *asked, patience=1.0: query_bmc(*asked, timeout_s=max(patience, 20.0)))
 
     def power_on(node: str) -> None:
         bench.machines[node].start()
@@ -80,14 +80,14 @@ def test_the_evidence_is_what_the_device_answered(cluster, name, parameters):
 def silence(shared_bench):  # noqa: F811
     """What ipmitool makes of a device that answers nothing: it takes 2 s to say so."""
     shared_bench.rack.set_mode("rs-01", BmcMode.SILENT)
-    return ask_bmc(SimpleNamespace(topology=shared_bench.topology, clock=shared_bench.log.clock,
+    return query_bmc(SimpleNamespace(topology=shared_bench.topology, clock=shared_bench.log.clock,
                                    fabric=shared_bench.fabric, bmc_password="secret"), "rs-01", "power", "status")
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_silent_device_is_no_other_fault(cluster, name, silence, monkeypatch):
     assert not silence.ok
-    monkeypatch.setattr(bmc, "ask_bmc", lambda *_, **__: silence)
+    monkeypatch.setattr(bmc, "query_bmc", lambda *_, **__: silence)
     parameters = next(parameters for known, parameters, _ in FAULTS if known == name)
     with pytest.raises(FaultError, match="not confirmed"):
         make_fault(name, **parameters).confirm(cluster, 0)

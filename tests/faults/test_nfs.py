@@ -43,7 +43,7 @@ def cluster(monkeypatch):
 def test_a_restart_is_confirmed_by_the_age_of_the_threads(cluster):
     fault, server = make_fault("nfs-restart"), cluster.guests["nfs-01"]
     fault.inject(cluster)
-    assert server.asked[-1].startswith("rpc.nfsd 0 || exit 1; (sleep 0; rpc.nfsd -N 3 8) </dev/null")
+    assert server.deferred_jobs[-1].startswith("rpc.nfsd 0 || exit 1; (sleep 0; rpc.nfsd -N 3 8) </dev/null")
     server.says("etimes", "99999999\n" * 8)
     with pytest.raises(FaultError, match="older than the fault"):
         fault.confirm(cluster, 0)
@@ -74,7 +74,7 @@ def test_healed_is_who_answers(cluster, name):
 def test_stale_is_what_a_client_is_told(cluster):
     fault, client = make_fault("nfs-stale"), cluster.guests["node1"]
     fault.inject(cluster)
-    assert "fsid=1001 10.74.3.0/24:/srv/export/htdoc" in cluster.guests["nfs-01"].asked[-1]
+    assert "fsid=1001 10.74.3.0/24:/srv/export/htdoc" in cluster.guests["nfs-01"].deferred_jobs[-1]
     with pytest.raises(FaultError, match="whoever has it mounted"):
         fault.confirm(cluster, 0)
     client.says("touch", status=1, err="touch: Permission denied")
@@ -85,7 +85,7 @@ def test_stale_is_what_a_client_is_told(cluster):
     with pytest.raises(FaultError, match="no client to have a stale file handle"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
-    assert "fsid=1 10.74.3.0/24" in cluster.guests["nfs-01"].asked[-1]
+    assert "fsid=1 10.74.3.0/24" in cluster.guests["nfs-01"].deferred_jobs[-1]
     client.says("touch")
     assert fault.confirm_healed(cluster) == {"clients": {"node1": "there"}}
 

@@ -37,9 +37,9 @@ class Units(Bench):
         with sock:
             sock.settimeout(within)
             sock.connect((str(pdu_address(self.topology, unit)), PORT))
-            sock.send(snmp.request(7, community, (*(STATE if value is None else SWITCH), outlet), value))
+            sock.send(snmp.encode_request(7, community, (*(STATE if value is None else SWITCH), outlet), value))
             try:
-                return snmp.value_in(sock.recv(4096))
+                return snmp.first_value(sock.recv(4096))
             except TimeoutError:
                 return None
 
@@ -131,7 +131,7 @@ def test_the_clients_of_the_field_understand_it(bench, tool):
 def test_packets_by_the_book():
     table = {(1, 3, 6, 1, 200, 1): 5, (1, 3, 6, 1, 200, 2): b"x" * 200, (1, 3, 6, 1, 4, 70000): (1, 3, 6)}
     for name, value in table.items():
-        assert snmp.value_in(snmp.answer(snmp.request(-3, "c", name), "c", table, lambda *_: False)) == value
-    assert snmp.value_in(snmp.answer(snmp.request(1, "c", (1, 3, 9)), "c", table, lambda *_: False)) is None
-    for noise in (b"", b"0", b"\x30\x84\xff\xff\xff\xff", bytes(40), snmp.request(1, "c", (1, 3))[:-3]):
-        assert snmp.answer(noise, "c", table, lambda *_: True) is None
+        assert snmp.first_value(snmp.respond(snmp.encode_request(-3, "c", name), "c", table, lambda *_: False)) == value
+    assert snmp.first_value(snmp.respond(snmp.encode_request(1, "c", (1, 3, 9)), "c", table, lambda *_: False)) is None
+    for noise in (b"", b"0", b"\x30\x84\xff\xff\xff\xff", bytes(40), snmp.encode_request(1, "c", (1, 3))[:-3]):
+        assert snmp.respond(noise, "c", table, lambda *_: True) is None

@@ -9,8 +9,8 @@ import tarfile
 
 import pytest
 
-from fenceline.guest import base
-from fenceline.guest.base import base_seed
+from fenceline.guest import base_seed as base
+from fenceline.guest.base_seed import base_seed
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import make_key, write_private_key
 from fenceline.model.addressing import mac
@@ -125,7 +125,7 @@ def test_what_the_agent_watches(keys, node, wanted):
 
 def test_a_line_of_rc_local_that_fails_is_told(monkeypatch, tmp_path):
     failed = tmp_path / "failed"
-    monkeypatch.setattr(base, "_RC_HEAD", base._RC_HEAD.replace(base._RC_FAILED, str(failed)))
+    monkeypatch.setattr(base, "_RC_LOCAL_HEADER", base._RC_LOCAL_HEADER.replace(base._RC_FAILED, str(failed)))
     seed = Seed()
     base.seed_rc_local(seed, ["no-such-program -x", "(sleep 0.01", "  (exit 3); true) >/dev/null 2>&1 &",
                               "true || false", "[ ! -e / ] || if false; then false; fi", "until true; do false; done",

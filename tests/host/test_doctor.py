@@ -14,7 +14,7 @@ from fenceline.machines.doctor.report import all_checks, examine, missing_packag
 from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.libvirt import checks as libvirt_checks
 from fenceline.machines.virtual import checks as virtual_checks
-from fenceline.machines.virtual.build import VirtualKernel
+from fenceline.machines.virtual.kernel_build import VirtualKernel
 from tests.fakes import fake_image
 
 IMAGE = fake_image(Path("/cache/k"), uml_kernel_version="7.2")

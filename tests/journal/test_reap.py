@@ -16,9 +16,9 @@ import pytest
 
 from fenceline.core.errors import HostError
 from fenceline.journal import journal as journal_module
-from fenceline.journal import reap as module
+from fenceline.machines import reaper as module
 from fenceline.journal.journal import Journal, open_entries
-from fenceline.journal.reap import reap, reap_journal
+from fenceline.machines.reaper import reap, reap_journal
 from fenceline.host import process
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology

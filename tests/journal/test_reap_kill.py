@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.journal.journal import Journal
-from fenceline.journal.reap import reap
+from fenceline.machines.reaper import reap
 from fenceline.host import process
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology

@@ -158,7 +158,7 @@ class Log:
             self.request(begin + step * every, took, True, node)
         return self
 
-    def bad(self, begin: float, end: float, took: float = 1.0, every: float = 0.02) -> Log:
+    def bad_sectors(self, begin: float, end: float, took: float = 1.0, every: float = 0.02) -> Log:
         """Requests that fail ``took`` s later."""
         for step in range(round((end - begin) / every)):
             self.request(begin + step * every, took, False)
@@ -217,7 +217,7 @@ def green(about: Topology | None = None) -> Log:
     log.add(5.5, "scenario", None, "step", text="the heartbeat is cut", status="passed", error=None, seconds=0.5)
     log.quorum(6.2, B, True, B).quorum(6.2, A, True, A)
     log.bmc(7.0, A, "reset", took=0.12).off(7.1, A).power(7.2, A, "on")
-    log.bad(7.1, 10.2)
+    log.bad_sectors(7.1, 10.2)
     log.mount(9.0, B).vip(9.5, B).arp(9.52, B, "gratuitous").listen(10.1, B)
     log.good(10.2, 25, B)
     for second in range(11, 25):

@@ -69,7 +69,7 @@ def test_it_excuses_no_outage():
     late = [replace(event, t_ns=event.t_ns + 60 * 10**9, data=event.data | (
         {"sent_ns": event.data["sent_ns"] + 60 * 10**9} if "sent_ns" in event.data else {}))
         if event.t_ns > logs.ns(8.5) else event for event in rebooted()]
-    gap = [event for event in logs.Log().bad(10.2, 68.5).events]
+    gap = [event for event in logs.Log().bad_sectors(10.2, 68.5).events]
     judgement = judge(played(sorted([*late, *gap], key=lambda event: event.t_ns)), logs.topology())
     assert finding(judgement, "liveness at the end").verdict is Verdict.FAIL
 

@@ -41,7 +41,7 @@ def played() -> logs.Log:
     """Somebody fences rs-01 twice, while the service is away from 6 s to 40 s, and it moves to rs-02."""
     log = logs.Log().baseline().ready()
     log.good(0.5, 6, A)
-    log.bad(6, 40)
+    log.bad_sectors(6, 40)
     for at in (6.0, 16.0):
         log.bmc(at, A).off(at + 0.1, A).power(at + 0.2, A, "on")
         log.agent(at + 2, A).quorum(at + 4, A, True, A, B).quorum(at + 4, B, True, A, B)

@@ -16,8 +16,8 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.machines.virtual import calendar as subject
-from fenceline.machines.virtual.calendar import Calendar, Runaway
-from fenceline.machines.virtual.place import (
+from fenceline.machines.virtual.calendar import Calendar, RunawayError
+from fenceline.machines.virtual.time_travel import (
     ACK,
     BUSY_UNTIL_WORD,
     FREE_UNTIL_WORD,
@@ -79,7 +79,7 @@ class Kernel(threading.Thread):
 
 @pytest.fixture
 def world(tmp_path):
-    made = Calendar(tmp_path / "clock", epoch=10**18, patience=PATIENCE)
+    made = Calendar(tmp_path / "clock", epoch=10**18, turn_limit_s=PATIENCE)
     yield made
     made.close()
 
@@ -157,7 +157,7 @@ def test_a_machine_that_works_on_is_ahead_of_the_calendar_and_is_met_there(world
             machine.words[NOW_WORD] = machine.words[BUSY_UNTIL_WORD]
     Busy(world.path, 1, [100]).start()
     machine = world.start(1, "node-1")
-    world.at(200, lambda: (world.meet(1, lambda: seen.append(machine.words[NOW_WORD])), seen.append(world.now)))
+    world.at(200, lambda: (world.send_interrupt(1, lambda: seen.append(machine.words[NOW_WORD])), seen.append(world.now)))
     assert world.step() and (world.now, machine.local) == (100, 1100)
     world.run_until(300)
     assert seen == [1100, 200]
@@ -186,7 +186,7 @@ def test_a_wish_by_message_is_in_the_machine_s_own_time(world):
     world.run_until(500)
     _, machine = begin(world, 1)
     machine._message(REQUEST, 1, 30)
-    assert machine.wish() == 530
+    assert machine.requested_time() == 530
 
 
 def test_a_paused_machine_does_not_run_and_catches_up_when_resumed(world):
@@ -218,19 +218,19 @@ def test_a_kernel_that_ends_by_itself_is_told(world):
 
 @pytest.mark.parametrize(("computes", "took"), [(True, "0"), (False, "2")])
 def test_a_machine_that_never_gives_back_is_named(world, monkeypatch, computes, took):
-    world.patience = 0.2
+    world.turn_limit_s = 0.2
     passes(monkeypatch)
     looks = count()
     monkeypatch.setattr(subject, "cpu_seconds", lambda pids: {7: next(looks) * (9.0 if computes else 0.0)})
     begin(world, 1, [100], last=None, slow=threading.Event())
-    with pytest.raises(Runaway, match=rf"machine node-1 did not give the right to run back within {took} s of real "
+    with pytest.raises(RunawayError, match=rf"machine node-1 did not give the right to run back within {took} s of real "
                                       r"time, at 0\.000000100 s of virtual time"):
         world.run_until(200)
 
 
 def test_a_machine_that_the_host_does_not_let_run_is_waited_for(world, monkeypatch):
     """Seen: BROKEN after 60 s on a host with a load of 11, and the same run went on from there when replayed."""
-    world.patience = 0.2
+    world.turn_limit_s = 0.2
     passes(monkeypatch, 1.9)
     begin(world, 1, [100], slow=1)
     world.run_until(200)
@@ -241,7 +241,7 @@ def test_a_machine_that_the_host_does_not_let_run_is_waited_for(world, monkeypat
 def test_a_computation_that_may_have_been_charged_by_the_host_s_time_is_told(world, monkeypatch, grew, told):
     taken, heard, looked = iter([{1: 0.0, 77: 1.0}, {77: 1.0 + grew}]), [], threading.Event()
     monkeypatch.setattr(subject, "cpu_seconds", lambda pids: (looked.set(), next(taken))[1])
-    world.computed = lambda machine: heard.append(machine.name)
+    world.on_cpu_burst = lambda machine: heard.append(machine.name)
     _, machine = begin(world, 1, [100], slow=looked)
     machine.processes = lambda: [1, 77]
     world.run_until(200)
@@ -256,8 +256,8 @@ def test_the_cpu_seconds_of_processes_and_of_none_that_are_gone():
 
 
 def test_a_machine_that_never_calls_is_named(world):
-    world.patience = 0.1
-    with pytest.raises(Runaway, match="machine silent"):
+    world.turn_limit_s = 0.1
+    with pytest.raises(RunawayError, match="machine silent"):
         world.start(1, "silent")
 
 
@@ -268,7 +268,7 @@ def test_a_message_that_no_kernel_sends_is_said(world):
 
 
 def course(path, slow, wish=170):
-    world = Calendar(path, patience=PATIENCE)
+    world = Calendar(path, turn_limit_s=PATIENCE)
     begin(world, 1, [100, wish, 300], slow=slow)
     begin(world, 2, [100, 200], slow=slow / 2)
     world.at(150, lambda: None)
@@ -310,7 +310,7 @@ def test_side_by_side_an_interrupt_waits_for_the_next_tick_and_for_the_end_of_a_
     (kernel, machine), told = begin(world, 1), []
 
     def interrupt():
-        world.meet(1, lambda: told.append(machine.words[NOW_WORD]))
+        world.send_interrupt(1, lambda: told.append(machine.words[NOW_WORD]))
     world.at(1200, interrupt)
     world.at(2200, lambda: (interrupt(), world.pause(machine)))
     world.at(4500, lambda: world.resume(machine))
@@ -336,7 +336,7 @@ def test_machines_on_two_cpus_run_at_once(world):
 
 def test_the_course_is_the_same_with_any_cpus_whoever_is_done_first(tmp_path):
     def played(cpus, last):
-        world, done, other_is_done = Calendar(tmp_path / "clock", patience=PATIENCE), [], threading.Event()
+        world, done, other_is_done = Calendar(tmp_path / "clock", turn_limit_s=PATIENCE), [], threading.Event()
         world.side_by_side(1000, cpus)
 
         def kicked(number):

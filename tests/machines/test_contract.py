@@ -25,10 +25,10 @@ from fenceline.journal.journal import Journal
 from fenceline.host import process
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver
-from fenceline.machines.virtual.build import VirtualKernel
+from fenceline.machines.virtual.kernel_build import VirtualKernel
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.driver import VirtualDriver
-from fenceline.machines.virtual.fabric import VirtualFabric
+from fenceline.machines.virtual.network.fabric import VirtualFabric
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 from tests.clocks import PATIENCE

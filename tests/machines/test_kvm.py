@@ -46,15 +46,15 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setattr(kvm.shutil, "which", lambda _name: str(tmp_path / "qemu"))
     asked = []
     monkeypatch.setattr(kvm, "probe", lambda command, *_: (asked.append(command), (False, "it hangs"))[1])
-    return SimpleNamespace(folder=tmp_path, asked=asked, image=SimpleNamespace(
+    return SimpleNamespace(folder=tmp_path, deferred_jobs=asked, image=SimpleNamespace(
         qemu_kernel=tmp_path / "vmlinuz", boots_itself=False))
 
 
 def test_the_answer_is_kept(host):
     assert kvm.kvm_usable(host.image) == (False, "it hangs")
     assert kvm.kvm_usable(host.image) == (False, "it hangs")
-    assert len(host.asked) == 1
-    assert host.asked[0][0] == str(host.folder / "qemu")
+    assert len(host.deferred_jobs) == 1
+    assert host.deferred_jobs[0][0] == str(host.folder / "qemu")
 
 
 @pytest.mark.parametrize("name", ["boot_id", "vmlinuz", "qemu"])
@@ -62,7 +62,7 @@ def test_another_boot_kernel_or_qemu_asks_anew(host, name):
     kvm.kvm_usable(host.image)
     (host.folder / name).write_text("something else")
     kvm.kvm_usable(host.image)
-    assert len(host.asked) == 2
+    assert len(host.deferred_jobs) == 2
     assert len(list((host.folder / "cache/kvm").iterdir())) == 1  # old answers go
 
 
@@ -71,11 +71,11 @@ def test_a_damaged_answer_is_asked_for_anew(host):
     (answer,) = (host.folder / "cache/kvm").iterdir()
     answer.write_text("{")
     kvm.kvm_usable(host.image)
-    assert len(host.asked) == 2
+    assert len(host.deferred_jobs) == 2
     assert json.loads(answer.read_text())["usable"] is False
 
 
 def test_no_device(host, monkeypatch):
     monkeypatch.setattr(kvm, "DEVICE", Path("/nonexistent"))
     assert kvm.kvm_usable(host.image)[0] is False
-    assert not host.asked
+    assert not host.deferred_jobs

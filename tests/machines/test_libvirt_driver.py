@@ -47,7 +47,7 @@ def world(tmp_path, monkeypatch):
     journal = Journal(tmp_path / "journal.jsonl")
     context = DriverContext(image, FakeFabric(), journal, lambda *event: events.append(event), tmp_path)
     driver = LibvirtDriver(context, FAKE)
-    yield SimpleNamespace(driver=driver, events=events, journal=journal, folder=tmp_path, context=context, heard=heard)
+    yield SimpleNamespace(driver=driver, events=events, journal=journal, folder=tmp_path, context=context, feed=heard)
     driver.close()
     journal.close(remove=True)
 
@@ -151,7 +151,7 @@ def test_a_guest_that_resets_itself_is_seen_and_starts_again(world, machine, wor
     with machine.spec.console.open("a") as console:
         console.write(f"{words}\n")
     # as libvirt tells it of QEMU; the fake itself has no such event
-    world.heard[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
+    world.feed[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
     eventually(lambda: len(world.events) == 3)
     assert [(event[1], event[3]) for event in world.events] == [
         ("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]

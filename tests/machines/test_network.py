@@ -10,7 +10,7 @@ import pytest
 from fenceline.machines.network.fabric import Fabric
 from fenceline.machines.network.protocols import HostNetworks, Networks, Router
 from fenceline.machines.network.sticky_router import StickyRouter
-from fenceline.machines.virtual.fabric import VirtualFabric, VirtualRouter
+from fenceline.machines.virtual.network.fabric import VirtualFabric, VirtualRouter
 from tests.test_imports import MODULES
 
 _ASKED = re.compile(r"\bfabric\.(\w+)\(")

@@ -28,7 +28,7 @@ class Card:
     def __init__(self, fabric, node: str, fd: int) -> None:
         self.fd, self.mac = fd, fabric.mac(node, "service")
         self.owns = False
-        self.asked = 0  # ARP questions for the VIP, from the router
+        self.deferred_jobs = 0  # ARP questions for the VIP, from the router
         self.got = 0    # datagrams
 
     def announce(self) -> None:
@@ -37,7 +37,7 @@ class Card:
     def take(self) -> None:
         frame = os.read(self.fd, 2048)
         if frame[12:14] == b"\x08\x06" and frame[38:42] == socket.inet_aton(VIP):
-            self.asked += frame[28:32] == socket.inet_aton(ROUTER)
+            self.deferred_jobs += frame[28:32] == socket.inet_aton(ROUTER)
             answer = arp_answer(frame, bytes.fromhex(self.mac.replace(":", "")), socket.inet_aton(VIP))
             if self.owns and answer:
                 os.write(self.fd, answer)
@@ -79,16 +79,16 @@ def test_the_entry_is_kept_while_nobody_announces_and_follows_who_does(world):
     assert send_until(sender, cards, lambda: cards[A].got >= 5)
     # the address moves without a word: questions would find its new owner, and none is asked
     cards[A].owns, cards[B].owns = False, True
-    asked = cards[B].asked
+    asked = cards[B].deferred_jobs
     before = cards[A].got
     assert send_until(sender, cards, lambda: cards[A].got >= before + 150)
-    assert cards[B].got == 0 and cards[B].asked == asked
+    assert cards[B].got == 0 and cards[B].deferred_jobs == asked
     cards[B].announce()
     assert send_until(sender, cards, lambda: cards[B].got >= 5)
     # and what it was told, it does not ask about either
     before = cards[B].got
     assert send_until(sender, cards, lambda: cards[B].got >= before + 50)
-    assert cards[B].asked == asked
+    assert cards[B].deferred_jobs == asked
     # the last who speaks is believed, at once
     cards[A].announce()
     before = cards[A].got

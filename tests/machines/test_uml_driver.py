@@ -106,7 +106,7 @@ def test_the_kernels_command_line(machine, world, tmp_path):
 
 def test_our_own_kernel_is_booted_where_it_is_asked_for_and_the_run_says_so(machine, world, monkeypatch):
     own = SimpleNamespace(binary=Path("/cache/linux"), source="7.2.13-1", recipe="abc")
-    monkeypatch.setattr("fenceline.machines.virtual.build.find_kernel", lambda: own)
+    monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: own)
     world.image.packages.write_text("")
     assert machine.command(7)[0] == str(world.kernel), "that it is there is not enough"
     monkeypatch.setenv("FENCELINE_UML_KERNEL", "own")
@@ -119,7 +119,7 @@ def test_our_own_kernel_is_booted_where_it_is_asked_for_and_the_run_says_so(mach
 
 @pytest.mark.parametrize(("choice", "words"), [("own", "fenceline kernel build"), ("mine", "say debian or own")])
 def test_a_kernel_that_is_asked_for_and_is_not_there(machine, monkeypatch, choice, words):
-    monkeypatch.setattr("fenceline.machines.virtual.build.find_kernel", lambda: None)
+    monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: None)
     monkeypatch.setenv("FENCELINE_UML_KERNEL", choice)
     with pytest.raises(HostError, match=f"FENCELINE_UML_KERNEL={choice}: .*{words}"):
         machine.start()

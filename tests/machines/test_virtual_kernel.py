@@ -13,8 +13,8 @@ from fenceline.core.errors import HostError
 from fenceline.machines.image import debs
 from fenceline.machines.image.debs import ToolError
 from fenceline.machines.drivers import ensure_driver_kernel
-from fenceline.machines.virtual import build
-from fenceline.machines.virtual.build import KernelBuildError
+from fenceline.machines.virtual import kernel_build
+from fenceline.machines.virtual.kernel_build import KernelBuildError
 from tests.fakes import fake_image
 
 
@@ -25,9 +25,9 @@ def cache(tmp_path, monkeypatch):
 
 
 def put(cache, source="7.2.13-1", recipe=None):
-    folder = cache / f"{source}-{recipe or build.recipe_key()}"
+    folder = cache / f"{source}-{recipe or kernel_build.recipe_key()}"
     folder.mkdir(parents=True)
-    (folder / "kernel.json").write_text(json.dumps({"source": source, "recipe": recipe or build.recipe_key()}))
+    (folder / "kernel.json").write_text(json.dumps({"source": source, "recipe": recipe or kernel_build.recipe_key()}))
     return folder
 
 
@@ -38,12 +38,12 @@ def recipe(tmp_path, monkeypatch):
     (folder / "patches").mkdir(parents=True)
     (folder / "patches/0001-x.patch").write_text("--- a/f\n+++ b/f\n@@ -1 +1 @@\n-old\n+new\n")
     (folder / "guest.config").write_text("CONFIG_A=y\n# CONFIG_B is not set\n")
-    monkeypatch.setattr(build, "RECIPE", folder)
+    monkeypatch.setattr(kernel_build, "RECIPE", folder)
     return folder
 
 
 def test_every_patch_says_its_licence_and_its_reason():
-    patches = [path for path in build.recipe_files() if path.suffix == ".patch"]
+    patches = [path for path in kernel_build.recipe_files() if path.suffix == ".patch"]
     assert patches
     for path in patches:
         head = path.read_text().split("diff --git")[0]
@@ -52,36 +52,36 @@ def test_every_patch_says_its_licence_and_its_reason():
 
 
 def test_the_key_goes_by_patches_and_configuration(recipe):
-    first = build.recipe_key()
+    first = kernel_build.recipe_key()
     (recipe / "guest.config").write_text("CONFIG_A=y\n")
-    second = build.recipe_key()
+    second = kernel_build.recipe_key()
     (recipe / "patches/0002-y.patch").write_text("")
-    assert len({first, second, build.recipe_key()}) == 3
+    assert len({first, second, kernel_build.recipe_key()}) == 3
 
 
 def test_a_kernel_of_another_recipe_is_not_found(cache):
     put(cache, recipe="0123456789abcdef")
-    assert build.find_kernel() is None
+    assert kernel_build.find_kernel() is None
     folder = put(cache)
-    assert build.find_kernel().binary == folder / "linux"
-    assert build.ensure_kernel(print).source == "7.2.13-1"
+    assert kernel_build.find_kernel().binary == folder / "linux"
+    assert kernel_build.ensure_kernel(print).source == "7.2.13-1"
 
 
 def test_a_broken_record_is_no_kernel(cache):
     (put(cache) / "kernel.json").write_text("{")
-    assert build.find_kernel() is None
+    assert kernel_build.find_kernel() is None
 
 
 def test_a_missing_compiler_is_named(monkeypatch, cache):
-    monkeypatch.setattr(build.shutil, "which", lambda tool: None if tool in ("gcc", "flex") else "/bin/x")
+    monkeypatch.setattr(kernel_build.shutil, "which", lambda tool: None if tool in ("gcc", "flex") else "/bin/x")
     with pytest.raises(KernelBuildError, match="not installed: flex, gcc; try: apt-get install flex gcc"):
-        build.ensure_kernel(print)
+        kernel_build.ensure_kernel(print)
     assert not list(cache.glob("building-*"))
 
 
 def test_the_first_use_compiles_it_and_only_for_machines_that_need_it(monkeypatch):
     said = []
-    monkeypatch.setattr(build, "ensure_kernel", lambda progress: progress("compiling"))
+    monkeypatch.setattr(kernel_build, "ensure_kernel", lambda progress: progress("compiling"))
     for driver in ("uml", "libvirt", "virtual"):
         ensure_driver_kernel(driver, None, said.append)
     assert said == ["compiling"]
@@ -92,69 +92,69 @@ def test_who_waits_is_told_how_far_it_is(monkeypatch, tmp_path):
     log, told = tmp_path / "log", tmp_path / "told"
 
     def meanwhile():
-        if build.compiled_files(log) == 2:
+        if kernel_build.compiled_files(log) == 2:
             told.touch()
     debs.run_logged(["timeout", "60", "sh", "-c", "echo '  CC      a.o'; echo '  AR      a.a'; echo '  CC      b.o'; "
                      f"until [ -e {told} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
 
 
 def test_too_little_room_is_said(monkeypatch):
-    monkeypatch.setattr(build, "SPACE_NEEDED", 2**60)
-    monkeypatch.setattr(build.shutil, "which", lambda tool: "/bin/x")
+    monkeypatch.setattr(kernel_build, "SPACE_NEEDED", 2**60)
+    monkeypatch.setattr(kernel_build.shutil, "which", lambda tool: "/bin/x")
     with pytest.raises(KernelBuildError, match="GiB needed; make room, or set FENCELINE_CACHE"):
-        build.ensure_kernel(print)
+        kernel_build.ensure_kernel(print)
 
 
 def test_sources_that_debian_has_not_are_named(monkeypatch, tmp_path):
-    monkeypatch.setattr(build, "private_apt", lambda work, log: [])
-    monkeypatch.setattr(build, "find_image", lambda: fake_image(tmp_path, uml_kernel_version="7.1.4"))
-    monkeypatch.setattr(build, "_candidate", lambda options, package: "")
+    monkeypatch.setattr(kernel_build, "private_apt", lambda work, log: [])
+    monkeypatch.setattr(kernel_build, "find_image", lambda: fake_image(tmp_path, uml_kernel_version="7.1.4"))
+    monkeypatch.setattr(kernel_build, "_candidate", lambda options, package: "")
     with pytest.raises(KernelBuildError, match="Debian has no package linux-source-7.1"):
-        build.fetch_source(tmp_path, tmp_path / "log", print)
+        kernel_build.fetch_source(tmp_path, tmp_path / "log", print)
 
 
 def test_an_archive_out_of_reach_leaves_nothing_behind(monkeypatch, cache):
     def away(work, log):
         raise ToolError("reading the list failed; see the log")
 
-    monkeypatch.setattr(build, "private_apt", away)
-    monkeypatch.setattr(build.shutil, "which", lambda tool: "/bin/x")
+    monkeypatch.setattr(kernel_build, "private_apt", away)
+    monkeypatch.setattr(kernel_build.shutil, "which", lambda tool: "/bin/x")
     with pytest.raises(KernelBuildError, match="can't build the virtual machines' kernel: reading the list failed"):
-        build.ensure_kernel(print)
+        kernel_build.ensure_kernel(print)
     assert not list(cache.glob("building-*"))
 
 
 def test_a_patch_is_applied_and_one_that_does_not_apply_is_named(recipe, tmp_path):
     (tmp_path / "tree").mkdir()
     (tmp_path / "tree/f").write_text("old\n")
-    build.apply_patches(tmp_path / "tree", tmp_path / "log")
+    kernel_build.apply_patches(tmp_path / "tree", tmp_path / "log")
     assert (tmp_path / "tree/f").read_text() == "new\n"
     with pytest.raises(KernelBuildError, match=r"0001-x\.patch does not apply to these sources; see .*log"):
-        build.apply_patches(tmp_path / "tree", tmp_path / "log")
+        kernel_build.apply_patches(tmp_path / "tree", tmp_path / "log")
 
 
 def test_an_option_that_came_out_otherwise_is_named(recipe, tmp_path, monkeypatch):
-    defaults = tmp_path / "tree" / build.DEFAULTS
+    defaults = tmp_path / "tree" / kernel_build.DEFAULT_CONFIG
     defaults.parent.mkdir(parents=True)
     defaults.write_text("CONFIG_B=y\n")
 
     def make(argv, log, what, cwd):
         (cwd / ".config").write_text("CONFIG_B=y\n# CONFIG_A is not set\n")
 
-    monkeypatch.setattr(build, "run_logged", make)
+    monkeypatch.setattr(kernel_build, "run_logged", make)
     with pytest.raises(KernelBuildError, match="CONFIG_B=y, not n, CONFIG_A=n, not y; adapt"):
-        build.configure(tmp_path / "tree", tmp_path / "log")
-    assert build.differences("CONFIG_A=y\n# CONFIG_B is not set\n", "CONFIG_A=y\n") == []
+        kernel_build.configure(tmp_path / "tree", tmp_path / "log")
+    assert kernel_build.config_differences("CONFIG_A=y\n# CONFIG_B is not set\n", "CONFIG_A=y\n") == []
 
 
 @pytest.mark.parametrize(("version", "series"), [("7.2.13", "7.2"), ("7.2um1", "7.2"), ("6.16-rc1", "6.16")])
 def test_the_series_of_a_version(version, series):
-    assert build._series(version) == series
+    assert kernel_build._series(version) == series
 
 
 def test_no_version_no_series():
     with pytest.raises(KernelBuildError, match="fenceline image build"):
-        build._series("")
+        kernel_build._series("")
 
 
 def test_path_without_a_kernel_says_how_to_have_one():
@@ -164,14 +164,14 @@ def test_path_without_a_kernel_says_how_to_have_one():
 
 def test_the_command_prints_the_key():
     told = subprocess.run([sys.executable, "-m", "fenceline.cli", "kernel", "key"], capture_output=True, text=True)
-    assert told.stdout.strip() == build.recipe_key(), told.stderr
+    assert told.stdout.strip() == kernel_build.recipe_key(), told.stderr
 
 
 def test_what_a_topology_needs_of_the_kernel_is_known_before_it_boots(cache):
     from fenceline.machines.virtual.kind import missing_kernel_feature
     from fenceline.model.load import load_topology
     put(cache).joinpath("config").write_text("CONFIG_NFS_V4=y\n# CONFIG_NFS_V4_2 is not set\n")
-    options = build.find_kernel().options()
+    options = kernel_build.find_kernel().options()
     assert options == {"CONFIG_NFS_V4"}
     assert missing_kernel_feature(load_topology("web-nfs-heartbeat"), options) == "NFS 4.2 (CONFIG_NFS_V4_2)"
     assert missing_kernel_feature(load_topology("ha-nfs"), options)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fenceline.guest.base import base_seed
+from fenceline.guest.base_seed import base_seed
 from fenceline.guest.ssh import make_key
 from fenceline.model.addressing import bmc_address
 from fenceline.model.load import TopologyError, load_topology, merged, parse_topology

@@ -22,7 +22,7 @@ def known(begin: float, end: float) -> KnownOutage:
 
 
 def test_a_known_outage_is_found_and_its_error_told():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 6).good(6, 9, A)
     found, = compare([known(3.99, 5.99)], log.events, log.topology)
     assert found.error == pytest.approx(0.02, abs=0.001)
     assert found.within_bound
@@ -31,13 +31,13 @@ def test_a_known_outage_is_found_and_its_error_told():
 
 
 def test_an_answer_that_was_asked_for_before_the_end_is_the_measurements_own_time():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 5.9).request(5.98, 0.4, True, A).good(6.4, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 5.9).request(5.98, 0.4, True, A).good(6.4, 9, A)
     found, = compare([known(3.99, 5.99)], log.events, log.topology)
     assert found.service_time == 0 and found.own_error == found.error
 
 
 def test_what_a_question_had_waited_before_the_packets_were_dropped_is_the_services_time():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 6).good(6, 9, A)
     found, = compare([known(4.02, 6)], log.events, log.topology)
     first_in_vain = min(event.data["sent_ns"] for event in log.events if event.kind == "reply" and not event.data["ok"])
     assert first_in_vain < ns(4.02)
@@ -52,7 +52,7 @@ def test_an_outage_that_was_not_reported_is_missed():
 
 
 def test_an_error_beyond_the_bound_is_told():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 6).good(6, 9, A)
     found, = compare([known(4.5, 5.5)], log.events, log.topology)
     assert not found.within_bound
     figures = summary([found, Compared(known(3.99, 5.99), found.reported)])

@@ -12,7 +12,7 @@ from fenceline.core.errors import MachineError
 from fenceline.core.progress import Progress
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.session import CommandLine
+from fenceline.machines.virtual.console_session import CommandChannel
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.observe.log import EventLog
 from fenceline.replay.comparison import TraceComparison
@@ -59,7 +59,7 @@ def stops(lines, moment, then=(), odd=0.5):
     game, seen, left = Game(odd), [], list(then)
 
     def look(halt):
-        seen.append((halt.now_ns / 1e9, halt.course.count))
+        seen.append((halt.now_ns / 1e9, halt.comparison.count))
         if left:
             left.pop(0)(halt)
     halt = Debugger(lines, moment, look)
@@ -72,15 +72,15 @@ def test_it_stops_at_a_time_and_at_an_event_and_the_course_is_the_same(lines):
     assert len(lines) == 8
     halt, seen = stops(lines, parse_breakpoint("2.25s"), [lambda halt: halt.until(parse_breakpoint("event 6"))])
     assert seen == [(2.25, 4), (3.0, 6)]
-    assert halt.stopped == 2 and halt.course.divergence == "" and halt.course.is_over
-    assert "the same 8 events" in halt.course.told
+    assert halt.pause_count == 2 and halt.comparison.divergence == "" and halt.comparison.is_over
+    assert "the same 8 events" in halt.comparison.told
 
 
 def test_where_it_departs_is_said(lines):
     halt, seen = stops(lines, Breakpoint(number=3), odd=0.6)
     assert seen == [(1.6, 3)]
-    assert halt.course.divergence.startswith("event 3 departs") and '"t_ns":1500000000' in halt.course.divergence
-    assert halt.course.told == halt.course.divergence
+    assert halt.comparison.divergence.startswith("event 3 departs") and '"t_ns":1500000000' in halt.comparison.divergence
+    assert halt.comparison.told == halt.comparison.divergence
 
 
 def test_a_moment_that_never_comes_does_not_stop_it(lines):
@@ -130,13 +130,13 @@ class Shell:
     """A console whose machine answers after a millisecond."""
 
     def __init__(self, clock):
-        self.clock, self.line, self.asked = clock, None, []
+        self.clock, self.line, self.deferred_jobs = clock, None, []
 
     def write(self, data):
         asked = json.loads(data)
-        self.asked.append((asked["command"], asked["input"]))
+        self.deferred_jobs.append((asked["command"], asked["input"]))
         if asked["command"] != "hang":
-            self.clock.calendar.after(10**6, lambda: self.line.heard(json.dumps(
+            self.clock.calendar.after(10**6, lambda: self.line.feed(json.dumps(
                 {"id": asked["id"], "status": int(asked["command"] == "false"), "out": "aGVsbG8K", "err": ""}).encode()
                 + b"\n"))
 
@@ -150,7 +150,7 @@ def prompted(lines, *typed):
             raise EOFError
         return left.pop(0)
     shell = Shell(game.clock)
-    shell.line = CommandLine(game.clock, "rs-01", shell, is_ready=True)
+    shell.line = CommandChannel(game.clock, "rs-01", shell, is_ready=True)
     game.cluster = SimpleNamespace(clock=game.clock, machines={
         "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=4711, line=shell.line),
         "rs-02": SimpleNamespace(power=lambda: Power.OFF, pid=None, line=None)})
@@ -169,7 +169,7 @@ def test_the_prompt_looks_and_goes_on(lines):
     assert "rs-01           on      process 4711\nrs-02           off" in said
     assert "1.500000000  b            tick {}" not in said and "2.000000000  a            tick {}" in said
     assert "it is 2.251000000 s" in said and "it is 2.500000000 s" in said and "it is 3.000000000 s" in said
-    assert halt.course.is_over and halt.stopped == 4
+    assert halt.comparison.is_over and halt.pause_count == 4
 
 
 def test_a_machine_is_asked_while_nobody_else_goes_on(lines, tmp_path):
@@ -177,15 +177,15 @@ def test_a_machine_is_asked_while_nobody_else_goes_on(lines, tmp_path):
     own.write_text("mine")
     halt, shell, said = prompted(lines, "exec rs-01 uname -a", "exec rs-01 false", f"get rs-01 /etc/x {tmp_path}/x",
                                  f"put rs-01 {own} /etc/y", "shell rs-01", "id", "exit", "exec rs-01 hang", "where")
-    assert shell.asked == [("uname -a", None), ("false", None), ("cat /etc/x", None), ("cat > /etc/y", "mine"),
+    assert shell.deferred_jobs == [("uname -a", None), ("false", None), ("cat /etc/x", None), ("cat > /etc/y", "mine"),
                            ("id", None), ("hang", None)]
     assert "hello\nexit status 1" in said and (tmp_path / "x").read_bytes() == b"hello\n"
-    assert "not the saved run any more" in said and "`hang` did not end within 30 s" in said
-    assert not halt.course.divergence and halt.machines.took == 5 * 10**6 + 30 * 10**9
+    assert "the replay differs from the saved run" in said and "`hang` did not end within 30 s" in said
+    assert not halt.comparison.divergence and halt.machines.spent_ns == 5 * 10**6 + 30 * 10**9
 
 
 @pytest.mark.parametrize(("typed", "said"), [
-    ("exec rs-01", "say which node, and what"), ("exec rs-02 id", "rs-02 is off at this moment"),
+    ("exec rs-01", "name a node and a command"), ("exec rs-02 id", "rs-02 is off at this moment"),
     ("exec rs-09 id", "no machine 'rs-09'; there are rs-01, rs-02"), ("fly", "gdb NODE [COMMAND]"),
     ("go 1s", "is past"), ("step", "is no moment"), ("get rs-01", "say get NODE PATH"), ("gdb rs-02", "rs-02 is off")])
 def test_what_is_wrong_with_a_command_is_told_and_the_prompt_stays(lines, typed, said):
@@ -195,11 +195,11 @@ def test_what_is_wrong_with_a_command_is_told_and_the_prompt_stays(lines, typed,
 def test_a_machine_that_serves_no_line_yet_is_said(lines):
     game = Game()
     game.cluster = SimpleNamespace(clock=game.clock, machines={
-        "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, line=CommandLine(game.clock, "rs-01"))})
+        "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, line=CommandChannel(game.clock, "rs-01"))})
     found = []
 
     def look(halt):
-        with pytest.raises(MachineError, match="does not serve its command line at this moment"):
+        with pytest.raises(MachineError, match="is not ready for commands at this moment"):
             halt.machines.run("rs-01", "id")
         found.append(True)
     halt = Debugger(lines, Breakpoint(number=2), look)
@@ -214,7 +214,7 @@ def test_a_machine_that_serves_no_line_yet_is_said(lines):
 @pytest.fixture
 def folder(tmp_path, monkeypatch):
     monkeypatch.setattr(run_module, "code_key", lambda: "c0de")
-    monkeypatch.setattr("fenceline.machines.virtual.build.find_kernel",
+    monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel",
                         lambda: SimpleNamespace(source="7.2", recipe="k"))
     monkeypatch.setattr(run_module, "recipe_key", lambda guest: "im")
     monkeypatch.setattr(run_module, "find_image", lambda: SimpleNamespace(key="im"))
@@ -246,14 +246,14 @@ def test_a_run_in_real_time_can_not_be_had_again(folder):
 
 
 def test_a_run_on_a_cluster_that_had_been_used_can_not(folder):
-    with pytest.raises(NotReplayableError, match="other scenarios had used its cluster"):
+    with pytest.raises(NotReplayableError, match="reused the cluster of other scenarios"):
         load_saved(folder(reused=True))
 
 
 def test_a_run_that_does_not_say_its_code_can_not(folder):
     path = folder()
     (path / "run.json").write_text('{"driver_used": "virtual"}')
-    with pytest.raises(NotReplayableError, match="does not say by which code"):
+    with pytest.raises(NotReplayableError, match="did not record its code"):
         load_saved(path)
 
 

@@ -12,7 +12,7 @@ import pytest
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.image.guest_image import find_image
-from fenceline.machines.virtual.build import find_kernel
+from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.model.load import load_with_overrides
 from fenceline.observe.log import EventLog
 from tests.fabrics import skip_unless

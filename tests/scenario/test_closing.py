@@ -226,7 +226,7 @@ def test_a_run_that_is_decided_does_not(log, why):
 
 
 def test_what_is_open_before_is_no_reason():
-    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=.001)
+    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad_sectors(5, 8, took=.001)
     assert reason_to_skip_recovery(log.events, topology()) is None
 
 

@@ -27,7 +27,7 @@ def test_an_error_is_no_pause(judged, error):  # noqa: F811 - the fixture
 
 
 def test_what_never_ends_is_no_pause_either(judged):  # noqa: F811 - the fixture
-    gone = logs.Log().baseline().ready(2.0).ticks(0.1, 40, logs.A, logs.B).good(0.1, 20, logs.A).bad(20, 39).end(40)
+    gone = logs.Log().baseline().ready(2.0).ticks(0.1, 40, logs.A, logs.B).good(0.1, 20, logs.A).bad_sectors(20, 39).end(40)
     red(then_client.only_a_pause, judged(gone), "web", "60", match="web has not come back")
 
 

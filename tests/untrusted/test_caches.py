@@ -12,8 +12,8 @@ from fenceline.core.places import cache_dir
 from fenceline.daemons.virtual_machine.program import program
 from fenceline.machines.image.guest_image import guest_image
 from fenceline.machines.image.rootfs import ROOTFS_SIZE
-from fenceline.machines.virtual import build
-from fenceline.machines.virtual.seeded import seeded_library
+from fenceline.machines.virtual import kernel_build
+from fenceline.machines.virtual.seeded_random import seeded_library
 
 ELF = "/bin/true"
 #: A bzImage of one setup sector and 64 paragraphs.
@@ -50,14 +50,14 @@ def test_a_truncated_image_is_built_again(name, has_sizes, cache, monkeypatch):
 
 @pytest.mark.parametrize(("name", "record"), [("linux", {}), ("config", {"sizes": {"config": 11}})])
 def test_a_truncated_kernel_is_not_found(name, record, cache):
-    folder = cache / "kernels" / f"7.2-{build.recipe_key()}"
+    folder = cache / "kernels" / f"7.2-{kernel_build.recipe_key()}"
     folder.mkdir(parents=True)
     shutil.copy(ELF, folder / "linux")
     (folder / "config").write_text("CONFIG_A=y\n")
-    (folder / "kernel.json").write_text(json.dumps({"source": "7.2", "recipe": build.recipe_key(), **record}))
-    assert build.find_kernel() is not None
+    (folder / "kernel.json").write_text(json.dumps({"source": "7.2", "recipe": kernel_build.recipe_key(), **record}))
+    assert kernel_build.find_kernel() is not None
     truncate(folder / name)
-    assert build.find_kernel() is None
+    assert kernel_build.find_kernel() is None
 
 
 def test_a_truncated_copy_for_qemu_is_made_again(tmp_path):

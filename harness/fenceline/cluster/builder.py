@@ -16,9 +16,9 @@ from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import Clock
 from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
-from fenceline.fencing.bmc import bmcs
+from fenceline.fencing.bmc import bmc_settings
 from fenceline.guest import fence
-from fenceline.guest.base import base_seed, seed_rc_local
+from fenceline.guest.base_seed import base_seed, seed_rc_local
 from fenceline.guest.foreign import seed_foreign
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import KEY_BYTES, KeyPair, Session, make_key, write_private_key
@@ -166,7 +166,7 @@ class MachinePlan:
             self.stack.seed_member(node, seed)
         else:
             self.stack.seed_helper(node, seed)
-        devices = bmcs(topology, self.secrets.bmc_password)
+        devices = bmc_settings(topology, self.secrets.bmc_password)
         if node in devices:
             seed.add("/usr/sbin/fence_fenceline", _FENCE_AGENT.read_text(), 0o755)
             seed.add("/etc/fenceline/bmcs.json", json.dumps(devices), 0o600)

@@ -16,7 +16,7 @@ from fenceline.faults.node import switch_on, wait_for_tick
 from fenceline.faults.parameters import Node, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
-from fenceline.fencing.client import IpmiAnswer, ask_bmc
+from fenceline.fencing.client import IpmiResult, query_bmc
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.fencing import IPMI
@@ -69,10 +69,10 @@ class _DeviceFault(OnNode):
         return {"ipmitool": "answers", "lamp": lit_node, "answered_s": round(answer.seconds, 3)}
 
 
-def _identify(cluster: ClusterHandle, node: str) -> tuple[IpmiAnswer, str | None]:
+def _identify(cluster: ClusterHandle, node: str) -> tuple[IpmiResult, str | None]:
     """Send "identify" to a node's BMC. Return its answer, and the machine whose lamp lit up, if any."""
     start_ns = cluster.clock.now_ns()
-    answer = ask_bmc(cluster, node, "identify")
+    answer = query_bmc(cluster, node, "identify")
     if not answer.ok:
         return answer, None
     try:
@@ -99,7 +99,7 @@ class FenceDeviceDead(_DeviceFault):
         return common_impacts.fence_device_failed(topology, self.node, IPMI)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        if ask_bmc(cluster, self.node, "power", "status").ok:
+        if query_bmc(cluster, self.node, "power", "status").ok:
             raise FaultError(f"not confirmed: the BMC of {self.node} still answers ipmitool")
         return {"ipmitool": "no answer"}
 
@@ -125,7 +125,7 @@ class FenceDeviceSlow(_DeviceFault):
         return common_impacts.fence_device_delayed(topology, self.node, self.seconds)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        answer = ask_bmc(cluster, self.node, "power", "status", patience=self.seconds + 2)
+        answer = query_bmc(cluster, self.node, "power", "status", timeout_s=self.seconds + 2)
         if not answer.ok or answer.seconds < self.seconds:
             raise FaultError(f"not confirmed: the BMC of {self.node} answered after {answer.seconds:.2f} s: "
                              f"{answer.text}")
@@ -148,7 +148,7 @@ class FenceDevicePassword(_DeviceFault):
         return common_impacts.fence_device_failed(topology, self.node, IPMI)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        answer = ask_bmc(cluster, self.node, "power", "status")
+        answer = query_bmc(cluster, self.node, "power", "status")
         # Distinguish a rejection from silence: only a live BMC gets as far as RAKP message 2.
         if answer.ok or "HMAC" not in answer.text:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not refuse the password: {answer.text}")
@@ -205,7 +205,7 @@ class FenceDeviceEarly(_DeviceFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         start_ns = cluster.clock.now_ns()
-        answer = ask_bmc(cluster, self.node, "identify")
+        answer = query_bmc(cluster, self.node, "identify")
         if not answer.ok:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not answer: {answer.text}")
         # The lamp is delayed like a power cut. The wait starts at the answer.

@@ -75,9 +75,9 @@ class PduDead(OnCluster):
             sock.settimeout(_SNMP_TIMEOUT_S)
             for outlet in topology.fencing.pdus[self.unit].outlets:
                 try:
-                    sock.sendto(snmp.request(outlet, cluster.bmc_password, (*pdu.STATE, outlet)),
+                    sock.sendto(snmp.encode_request(outlet, cluster.bmc_password, (*pdu.STATE, outlet)),
                                 (str(pdu_address(topology, self.unit)), pdu.PORT))
-                    states[str(outlet)] = snmp.value_in(sock.recv(4096))
+                    states[str(outlet)] = snmp.first_value(sock.recv(4096))
                 except (OSError, ValueError):
                     return None
         return states

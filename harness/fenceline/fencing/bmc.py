@@ -1,5 +1,4 @@
-"""The fencing devices: one virtual IPMI BMC per cluster node, wired to the power of its machine, and able to
-misbehave in the ways that real ones do."""
+"""Virtual IPMI BMCs, one per cluster node. Each controls its machine's power and can misbehave as real BMCs do."""
 
 from __future__ import annotations
 
@@ -14,7 +13,7 @@ from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import Task
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.wait import Deadline
-from fenceline.fencing.ipmi import FAILED, NOT_IN_THIS_STATE, OK, Answer, Endpoint
+from fenceline.fencing.ipmi import FAILED, NOT_IN_THIS_STATE, OK, Reply, Endpoint
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Machine, Power
 from fenceline.model.addressing import bmc_address
@@ -25,20 +24,24 @@ from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 
 PORT = 623  # UDP: asf-rmcp
-_LOOK = 0.05  # s from one look at a machine that is to switch itself off to the next
-_CLOSE_PATIENCE = 10.0  # s that ``close`` waits for actions in progress
+_POLL_INTERVAL_S = 0.05  # while waiting for a machine to shut down
+_CLOSE_TIMEOUT_S = 10.0  # for power actions in progress
 
 
 @dataclass(frozen=True, slots=True)
 class BmcMode:
     """How a BMC behaves.
 
-    ``NORMAL``; ``SILENT``: nothing is answered; ``WRONG_PASSWORD``: no login is accepted; ``LIES``: says that it
-    did what it was told, and that the power is as it was told, and does nothing; ``SLOW(seconds)``: each command
-    is done, and then answered, so much later; ``EARLY(seconds)``: each is answered as done at once, and done so much
-    later; ``GENTLE(seconds)``: presses the power button, and cuts the power only of a machine that has not switched
-    itself off so much later; ``ON_NODE_SUPPLY``: is as dead as its node while that has no power; ``LEAVES_OFF``: cuts
-    the power, and gives none again; ``WRONG_NODE(other)``: wired to the power of ``other``.
+    - ``NORMAL``: works correctly.
+    - ``SILENT``: never replies.
+    - ``WRONG_PASSWORD``: rejects every login.
+    - ``LIES``: reports success and the requested power state, but does nothing.
+    - ``SLOW(seconds)``: executes and answers each command after a delay.
+    - ``EARLY(seconds)``: reports success at once, and executes the command after a delay.
+    - ``GENTLE(seconds)``: presses the power button, and cuts the power only if the machine is still on after a delay.
+    - ``ON_NODE_SUPPLY``: is dead while its node has no power supply.
+    - ``LEAVES_OFF``: cuts the power, but never restores it.
+    - ``WRONG_NODE(other)``: controls the power of the node ``other``.
     """
 
     kind: str
@@ -54,22 +57,22 @@ class BmcMode:
 
     @staticmethod
     def EARLY(seconds: float) -> BmcMode:
-        """Answers ``seconds`` s before it does it."""
+        """Return the mode that replies ``seconds`` before it acts."""
         return BmcMode("early", seconds=seconds)
 
     @staticmethod
     def GENTLE(seconds: float) -> BmcMode:
-        """Gives the machine ``seconds`` s to shut itself down."""
+        """Return the mode that gives the machine ``seconds`` to shut down."""
         return BmcMode("gentle", seconds=seconds)
 
     @staticmethod
     def SLOW(seconds: float) -> BmcMode:
-        """Answers ``seconds`` s late."""
+        """Return the mode that replies ``seconds`` late."""
         return BmcMode("slow", seconds=seconds)
 
     @staticmethod
     def WRONG_NODE(other: str) -> BmcMode:
-        """Switches ``other``."""
+        """Return the mode that controls the node ``other``."""
         return BmcMode("wrong-node", other=other)
 
 
@@ -82,18 +85,18 @@ BmcMode.LEAVES_OFF = BmcMode("leaves-off")
 
 
 class _Device:
-    """One BMC: its socket and what it believes."""
+    """The socket and state of one BMC."""
 
     def __init__(self, node: str, sock: socket.socket) -> None:
         self.node, self.socket = node, sock
         self.mode = BmcMode.NORMAL
-        self.claims_on: bool | None = None  # what it says of the power, where that is not what is so
-        self.owed = 0  # commands that were answered and are yet to be done
+        self.claims_on: bool | None = None  # the power state that it reports instead of the real one
+        self.deferred_actions = 0  # commands that were acknowledged but not yet executed
         self.endpoint: Endpoint | None = None
 
 
-def bmcs(topology: Topology, password: str) -> dict[str, dict[str, Any]]:
-    """{node: how its BMC is spoken to}, of every node that has one: address, port (UDP), user and password."""
+def bmc_settings(topology: Topology, password: str) -> dict[str, dict[str, Any]]:
+    """Return {node: settings} for every node with a BMC. The keys are address, port (UDP), user and password."""
     if topology.fencing.method == "none":
         return {}
     return {node: {"address": str(bmc_address(topology, node)), "port": PORT, "user": BMC_USER, "password": password}
@@ -101,22 +104,27 @@ def bmcs(topology: Topology, password: str) -> dict[str, dict[str, Any]]:
 
 
 class BmcRack:
-    """The BMCs of all cluster nodes of ``topology``, at UDP 623 of their addresses in the management network.
+    """The BMCs of all cluster nodes, on UDP port 623 of their addresses in the management network.
 
-    One thread speaks IPMI for all of them; each power action runs in a thread of its own, so that no machine's
-    slowness delays another BMC. ``power`` gives the machine of a node.
+    One thread speaks IPMI for all of them. Each power action runs in its own thread, so a slow machine does not delay
+    other BMCs.
 
-    "off", "cycle" and "reset" are answered when the machine has stopped executing; "off" and "cycle" before it, where
-    the topology has a ``cut_time``; a start is not waited for.
-    "identify" lights the lamp of the machine that the device is wired to: an event ``bmc.lamp`` of that machine.
-    Each command is a ``bmc.request`` when it arrives and a ``bmc.done`` when its answer is known ("on": when
-    the machine was started). A BMC that misbehaves adds ``mode`` to ``bmc.done``; ``ok`` is what its client
-    hears. What the machine's driver can't do makes the run ``broken``. ``press`` presses a machine's power button for a
-    moment; what then switches itself off within the time that it is given was fenced (``has_pressed``). ``has_supply``
-    says whether a node's power distribution units give it power.
+    "off", "cycle" and "reset" are answered once the machine has stopped executing. If the topology has a ``cut_time``,
+    "off" and "cycle" are answered before that. A reply never waits for a start. "identify" records ``bmc.lamp`` for the
+    machine that the BMC really controls.
+
+    Each command is recorded as ``bmc.request`` on arrival, and as ``bmc.done`` when its result is known (for "on", when
+    the machine has started). In ``bmc.done``, ``ok`` is the result that the client gets, and ``mode`` is present if the
+    BMC misbehaves. A failure of the machine's driver is recorded as ``broken``.
+
+    Args:
+        power: Maps a node's name to its machine.
+        press: Briefly presses a node's power button. A node that then shuts down in time counts as fenced; see
+            ``has_pressed``.
+        has_supply: Returns whether a node's PDUs supply it with power.
 
     Raises:
-        HostError: an address can't be bound, or the thread can't enter the fabric.
+        HostError: If an address cannot be bound, or the thread cannot enter the fabric.
     """
 
     def __init__(self, fabric: Networks, topology: Topology, log: EventLog, password: str,
@@ -129,10 +137,10 @@ class BmcRack:
         self._has_supply = has_supply
         self._press = press
         self._pressed: set[str] = set()
-        self._off_why: dict[str, str] = {}
+        self._off_reasons: dict[str, str] = {}
         self._machine_of = power.__getitem__ if isinstance(power, Mapping) else power
         self._passwords = {BMC_USER: password}
-        self._switches = {node: threading.Lock() for node in topology.service_nodes}
+        self._power_locks = {node: threading.Lock() for node in topology.service_nodes}
         self._workers: list[Task] = []
         self._closed = False
         self._loop = ObserverLoop(log, source="bmc")
@@ -151,16 +159,16 @@ class BmcRack:
         except HostError as error:
             raise HostError(f"the BMC of {node}: {error.message}") from error
         device = _Device(node, sock)
-        device.endpoint = Endpoint(sock, dict(self._passwords), lambda *asked: self._asked(device, *asked),
+        device.endpoint = Endpoint(sock, dict(self._passwords), lambda *request: self._handle_request(device, *request),
                                    self._log.clock)
         self._loop.add(sock, lambda: self._receive(device))
         return device
 
     def set_mode(self, node: str, mode: BmcMode) -> None:
-        """From now on the BMC of ``node`` behaves as ``mode`` says. What a liar claimed is forgotten.
+        """Switch the BMC of ``node`` to ``mode``, and discard any false power state that it reported.
 
         Raises:
-            FencelineError: ``node``, or the other one of WRONG_NODE, has no BMC.
+            FencelineError: If ``node``, or the other node of ``WRONG_NODE``, has no BMC.
         """
         for name in (node, mode.other):
             if name is not None and name not in self._devices:
@@ -169,15 +177,15 @@ class BmcRack:
         self._loop.call(lambda: self._set(device, mode))
 
     def mode(self, node: str) -> BmcMode:
-        """How the BMC of ``node`` behaves."""
+        """Return the mode of the BMC of ``node``."""
         return self._devices[node].mode
 
     def has_pressed(self, node: str) -> bool:
-        """Whether a BMC has pressed the power button of ``node`` and waits for it to switch itself off."""
+        """Return whether a BMC has pressed the power button of ``node`` and is waiting for it to shut down."""
         return node in self._pressed
 
     def close(self) -> None:
-        """Ends the BMCs; waits for power actions in progress, at most 10 s. May be repeated."""
+        """Stop the BMCs, and wait up to 10 s for each power action in progress. Idempotent."""
         if self._closed:
             return
         self._closed = True
@@ -186,190 +194,192 @@ class BmcRack:
         for device in self._devices.values():
             device.socket.close()
         for worker in self._workers:
-            if not worker.join(_CLOSE_PATIENCE):
+            if not worker.join(_CLOSE_TIMEOUT_S):
                 self._log.record("scenario", None, "broken",
                                  {"reason": f"a BMC's power action hangs: {worker.name}"})
 
     def _set(self, device: _Device, mode: BmcMode) -> None:
         device.mode, device.claims_on = mode, None
-        wrong = mode == BmcMode.WRONG_PASSWORD
-        own = self._passwords[BMC_USER]
-        device.endpoint.passwords[BMC_USER] = derive_bytes(own, "another", 8).hex() if wrong else own
-        if wrong or mode == BmcMode.SILENT:
-            device.endpoint.forget_all()
+        has_wrong_password = mode == BmcMode.WRONG_PASSWORD
+        password = self._passwords[BMC_USER]
+        device.endpoint.passwords[BMC_USER] = derive_bytes(password, "another", 8).hex() if has_wrong_password else password
+        if has_wrong_password or mode == BmcMode.SILENT:
+            device.endpoint.drop_all_sessions()
 
-    def _is_mute(self, device: _Device) -> bool:
-        """Whether it can't even hear who asks it. A node that is off by its fencing device or by itself has its supply,
-        and so has the device; one whose power was cut has none."""
+    def _is_unreachable(self, device: _Device) -> bool:
+        """Return whether the BMC ignores all packets.
+
+        A BMC on its node's power supply keeps working if the node was fenced or shut itself down, but not after a power
+        cut.
+        """
         if device.mode == BmcMode.SILENT:
             return True
         if device.mode != BmcMode.ON_NODE_SUPPLY and not self._on_node_supply:
             return False
         return not self._has_supply(device.node) or (
-            self._off_why.get(device.node) == "power_off" and self._machine_of(device.node).power() is Power.OFF)
+            self._off_reasons.get(device.node) == "power_off" and self._machine_of(device.node).power() is Power.OFF)
 
     def _note_power(self, event: Event) -> None:
         if event.kind == "power.off" and event.node is not None:
-            self._off_why[event.node] = str(event.data.get("why"))
+            self._off_reasons[event.node] = str(event.data.get("why"))
 
     def _receive(self, device: _Device) -> None:
-        if self._is_mute(device):
-            device.endpoint.forget_all()
-            device.endpoint.drain()
+        if self._is_unreachable(device):
+            device.endpoint.drop_all_sessions()
+            device.endpoint.discard_packet()
         else:
             device.endpoint.receive()
 
-    def _asked(self, device: _Device, action: str, client: str, answer: Answer) -> None:
+    def _handle_request(self, device: _Device, action: str, client: str, reply: Reply) -> None:
         self._log.record("bmc", device.node, "bmc.request", {"action": action, "from": client})
         mode = device.mode
 
         def act() -> None:
             if mode == BmcMode.LIES:
-                self._lie(device, action, answer)
+                self._lie(device, action, reply)
             elif mode.kind == "early":
-                self._answer_early(device, mode, action, answer)
+                self._reply_early(device, mode, action, reply)
             else:
-                self._spawn(device, mode, action, answer)
+                self._spawn(device, mode, action, reply)
 
         if mode.kind == "slow":
             self._loop.later(mode.seconds, act)
         else:
             act()
 
-    def _lie(self, device: _Device, action: str, answer: Answer) -> None:
+    def _lie(self, device: _Device, action: str, reply: Reply) -> None:
         if action == "status" and device.claims_on is None:
-            self._spawn(device, device.mode, action, answer)  # nothing to lie about yet
+            self._spawn(device, device.mode, action, reply)  # nothing to lie about yet
             return
         if action not in ("status", "identify"):
             device.claims_on = action != "off"
-        self._done(device, device.mode, action, None)
-        answer(OK, bool(device.claims_on))
+        self._record_done(device, device.mode, action, None)
+        reply(OK, bool(device.claims_on))
 
-    def _answer_early(self, device: _Device, mode: BmcMode, action: str, answer: Answer) -> None:
-        """Says at once that ``action`` was done, and does it later. Until all is done that was said to be, it says of
-        the power what it should be."""
+    def _reply_early(self, device: _Device, mode: BmcMode, action: str, reply: Reply) -> None:
+        """Acknowledge ``action`` at once and execute it later. Until then, report the requested power state."""
         if action == "status":
             if device.claims_on is None:
-                self._spawn(device, mode, action, answer)
+                self._spawn(device, mode, action, reply)
             else:
-                self._done(device, mode, action, None)
-                answer(OK, device.claims_on)
+                self._record_done(device, mode, action, None)
+                reply(OK, device.claims_on)
             return
         if action != "identify":
             device.claims_on = action != "off"
-        device.owed += 1
-        self._done(device, mode, action, None)
-        answer(OK, action != "off")
+        device.deferred_actions += 1
+        self._record_done(device, mode, action, None)
+        reply(OK, action != "off")
 
-        def paid(code: int, is_on: bool) -> None:
-            device.owed -= 1
-            if not device.owed and device.mode == mode:
+        def on_executed(code: int, is_on: bool) -> None:
+            device.deferred_actions -= 1
+            if not device.deferred_actions and device.mode == mode:
                 device.claims_on = None
-        self._loop.later(mode.seconds, lambda: self._spawn(device, mode, action, paid, told=True))
+        self._loop.later(mode.seconds, lambda: self._spawn(device, mode, action, on_executed, is_reported=True))
 
-    def _spawn(self, device: _Device, mode: BmcMode, action: str, answer: Answer,
-               told: bool = False) -> None:
-        """Does ``action`` in a thread of its own; ``told``: what is done was told before."""
+    def _spawn(self, device: _Device, mode: BmcMode, action: str, reply: Reply,
+               is_reported: bool = False) -> None:
+        """Execute ``action`` in a new thread. ``is_reported`` means that its ``bmc.done`` is already in the log."""
         node = mode.other or device.node
 
         def work() -> None:
-            self._switch(device, mode, self._machine_of(node), action, self._in_loop(device, answer), told)
+            self._execute(device, mode, self._machine_of(node), action, self._in_loop(device, reply), is_reported)
 
         worker = Task(self._log.clock, work, f"bmc-{device.node}-{action}")
-        self._workers = [*(one for one in self._workers if one.is_alive), worker]
+        self._workers = [*(task for task in self._workers if task.is_alive), worker]
 
-    def _in_loop(self, device: _Device, answer: Answer) -> Answer:
-        """``answer``, to be called from a worker: a session belongs to the loop's thread."""
+    def _in_loop(self, device: _Device, reply: Reply) -> Reply:
+        """Wrap ``reply`` so that a worker can call it. IPMI sessions may be used only in the loop's thread."""
         def send(code: int, is_on: bool) -> None:
             if device.mode != BmcMode.SILENT:
-                answer(code, is_on)
+                reply(code, is_on)
 
         return lambda code, is_on: self._loop.call_soon(lambda: send(code, is_on))
 
-    def _switch(self, device: _Device, mode: BmcMode, machine: Machine, action: str, answer: Answer,
-                told: bool) -> None:
-        """Does ``action``, in a worker's thread."""
+    def _execute(self, device: _Device, mode: BmcMode, machine: Machine, action: str, reply: Reply,
+                is_reported: bool) -> None:
+        """Execute ``action``. This runs in a worker thread."""
         try:
             if action == "status":
-                is_on = machine.power() is not Power.OFF  # a machine that hangs is on
-                self._done(device, mode, action, None)
-                answer(OK, is_on)
+                is_on = machine.power() is not Power.OFF  # a hung machine is still on
+                self._record_done(device, mode, action, None)
+                reply(OK, is_on)
             elif action == "identify":
-                # harmless, and shows what a device is really wired to: that machine's lamp lights up
+                # Harmless, and shows which machine the BMC really controls.
                 self._log.record("machine", machine.name, "bmc.lamp", {"by": device.node})
-                if not told:
-                    self._done(device, mode, action, None)
-                answer(OK, True)
+                if not is_reported:
+                    self._record_done(device, mode, action, None)
+                reply(OK, True)
             elif action == "on":
-                answer(OK, True)
+                reply(OK, True)
                 error = None if mode == BmcMode.LEAVES_OFF else self._start(machine)
-                if not told or error:
-                    self._done(device, mode, action, error)
+                if not is_reported or error:
+                    self._record_done(device, mode, action, error)
             else:
-                self._cut(device, mode, machine, action, answer, told)
-        except Exception as error:  # whatever the driver raises: the client must hear that it failed
-            self._done(device, mode, action, self._broken(machine, action, error))
-            answer(FAILED, False)
+                self._cut_power(device, mode, machine, action, reply, is_reported)
+        except Exception as error:  # the client must learn of any driver failure
+            self._record_done(device, mode, action, self._record_broken(machine, action, error))
+            reply(FAILED, False)
 
-    def _cut(self, device: _Device, mode: BmcMode, machine: Machine, action: str, answer: Answer,
-             told: bool) -> None:
-        with self._switches[machine.name]:
+    def _cut_power(self, device: _Device, mode: BmcMode, machine: Machine, action: str, reply: Reply,
+             is_reported: bool) -> None:
+        with self._power_locks[machine.name]:
             if action != "off" and machine.power() is Power.OFF:
-                if not told:
-                    self._done(device, mode, action, "it is off")
-                answer(NOT_IN_THIS_STATE, False)
+                if not is_reported:
+                    self._record_done(device, mode, action, "it is off")
+                reply(NOT_IN_THIS_STATE, False)
                 return
-            cut_s = 0.0 if action == "reset" else self._cut_s  # that goes without the supply
-            comes_first = mode.kind == "gentle" or cut_s > 0
-            if comes_first:
-                answer(OK, True)  # it was heard: whoever wants to know more asks for the status
+            cut_s = 0.0 if action == "reset" else self._cut_s  # a reset does not interrupt the supply
+            replies_first = mode.kind == "gentle" or cut_s > 0
+            if replies_first:
+                reply(OK, True)  # acknowledges only the request; the client polls the status
             if mode.kind == "gentle":
-                self._wait_gently(machine, mode.seconds)
+                self._shut_down_gracefully(machine, mode.seconds)
             elif cut_s:
                 self._log.clock.sleep(cut_s)
             machine.power_off(why="fence")
-            # one that had its power again and had not begun to execute tells nobody that it is off
-            self._off_why[machine.name] = "fence"
-        if not told:
-            self._done(device, mode, action, None)
-        if not comes_first:
-            answer(OK, False)
+            # A machine that is still in its boot delay emits no power.off event.
+            self._off_reasons[machine.name] = "fence"
+        if not is_reported:
+            self._record_done(device, mode, action, None)
+        if not replies_first:
+            reply(OK, False)
         if action != "off" and mode != BmcMode.LEAVES_OFF and (error := self._start(machine)):
-            self._done(device, mode, "on", error)  # the reset was answered already: told as the "on" it is
+            self._record_done(device, mode, "on", error)  # the reset was already answered, so record a failed "on"
 
-    def _wait_gently(self, machine: Machine, seconds: float) -> None:
-        """Presses the power button of ``machine``, and returns when it is off, or has had ``seconds``."""
+    def _shut_down_gracefully(self, machine: Machine, seconds: float) -> None:
+        """Press the power button of ``machine``, and wait up to ``seconds`` for it to switch off."""
         if machine.power() is Power.OFF:
             return
         self._pressed.add(machine.name)
         try:
-            with contextlib.suppress(FencelineError):  # it hangs, or can't be told: then it does not hear the button
+            with contextlib.suppress(FencelineError):  # a hung or unreachable machine ignores the button
                 self._press(machine.name)
             deadline = Deadline(self._log.clock, seconds)
             while machine.power() is not Power.OFF and deadline.remaining_s and not self._closed:
-                # a machine's end is no event that is waited for here: its driver tells the log
-                self._log.clock.sleep(_LOOK)
+                # Poll: the driver reports the power-off to the event log, not to this thread.
+                self._log.clock.sleep(_POLL_INTERVAL_S)
         finally:
             self._pressed.discard(machine.name)
 
     def _start(self, machine: Machine) -> str | None:
-        """Starts ``machine`` if it is off; returns what went wrong, as that has been answered already."""
+        """Start ``machine`` if it is off. Return the error, if any, because the client already has its reply."""
         try:
-            with self._switches[machine.name]:
+            with self._power_locks[machine.name]:
                 if not self._closed and machine.power() is Power.OFF and self._has_supply(machine.name):
                     machine.start()
-        except Exception as error:  # whatever the driver raises
-            return self._broken(machine, "on", error)
+        except Exception as error:  # any driver failure
+            return self._record_broken(machine, "on", error)
         return None
 
-    def _broken(self, machine: Machine, action: str, error: Exception) -> str:
-        """What the driver could not do with ``machine`` is no fault of the cluster that asked for it."""
-        why = str(error) or repr(error)
+    def _record_broken(self, machine: Machine, action: str, error: Exception) -> str:
+        """Record a driver failure as ``broken``, since the cluster is not to blame. Return its message."""
+        reason = str(error) or repr(error)
         self._log.record("scenario", None, "broken",
-                         {"reason": f"a fencing device could not switch {machine.name} ({action}): {why}"})
-        return why
+                         {"reason": f"a fencing device could not switch {machine.name} ({action}): {reason}"})
+        return reason
 
-    def _done(self, device: _Device, mode: BmcMode, action: str, error: str | None) -> None:
+    def _record_done(self, device: _Device, mode: BmcMode, action: str, error: str | None) -> None:
         data: dict[str, Any] = {"action": action, "ok": error is None, "error": error}
         if mode != BmcMode.NORMAL:
             data["mode"] = mode.kind

@@ -1,5 +1,7 @@
-"""The harness's own look at a fencing device: ipmitool from inside the fabric, like any other client of it; where the
-fabric is not the host's, from one of its machines."""
+"""Queries a BMC with ipmitool, as any other client would.
+
+ipmitool runs on the host inside the fabric or, if the fabric is simulated, on one of the cluster's nodes.
+"""
 
 from __future__ import annotations
 
@@ -19,20 +21,20 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 _PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
-_MARGIN = 10.0  # s that a call may take beyond what the device may
+_TIMEOUT_MARGIN_S = 10.0  # added to the time that the device may take
 
 
 @dataclass(frozen=True, slots=True)
-class IpmiAnswer:
-    """What ipmitool gave: ``ok`` whether it exited with 0, ``text`` its words, ``seconds`` how long it took."""
+class IpmiResult:
+    """The result of ipmitool: whether it exited with 0, its output, and its duration."""
 
     ok: bool
     text: str
     seconds: float
 
 
-class Asked(Protocol):
-    """What must be known of a cluster to ask one of its fencing devices."""
+class BmcCluster(Protocol):
+    """The parts of a cluster that are needed to query one of its BMCs."""
 
     topology: Topology
     clock: Clock
@@ -43,51 +45,52 @@ class Asked(Protocol):
     def session(self, node: str) -> Session: ...
 
 
-def ask_bmc(cluster: Asked, node: str, *command: str, patience: float = 1.0) -> IpmiAnswer:
-    """Asks the BMC of ``node``: ``ask_bmc(cluster, "rs-01", "power", "status")``. A device that does not answer
-    within ``patience`` seconds is asked once more.
+def query_bmc(cluster: BmcCluster, node: str, *command: str, timeout_s: float = 1.0) -> IpmiResult:
+    """Send a chassis command to the BMC of ``node``: ``query_bmc(cluster, "rs-01", "power", "status")``.
+
+    The request is repeated once if the BMC does not reply within ``timeout_s``.
 
     Raises:
-        HostError: there is no ipmitool on this host, or no machine that could ask runs.
+        HostError: If ipmitool is not installed, or no node is running that could send the request.
     """
-    words = ["ipmitool", "-I", "lanplus", "-H", str(bmc_address(cluster.topology, node)), "-U", BMC_USER, "-E", "-v",
-             "-N", f"{max(1, round(patience))}", "-R", "2", "chassis", *command]
-    begun = cluster.clock.now()
-    run = _on_host if cluster.fabric.is_on_host else _in_guest
-    done = run(cluster, node, words, 2 * patience + _MARGIN)
-    seconds = cluster.clock.now() - begun
-    if done is None:
-        return IpmiAnswer(False, "no answer", seconds)
-    status, out, err = done
-    # -v tells why a login is refused; of a call that went well it tells only ipmitool's own doings
-    told = [line.strip("> ") for line in (out + ("" if status == 0 else err)).splitlines()
+    arguments = ["ipmitool", "-I", "lanplus", "-H", str(bmc_address(cluster.topology, node)), "-U", BMC_USER, "-E", "-v",
+             "-N", f"{max(1, round(timeout_s))}", "-R", "2", "chassis", *command]
+    start_s = cluster.clock.now()
+    run = _run_on_host if cluster.fabric.is_on_host else _run_in_guest
+    result = run(cluster, node, arguments, 2 * timeout_s + _TIMEOUT_MARGIN_S)
+    seconds = cluster.clock.now() - start_s
+    if result is None:
+        return IpmiResult(False, "no answer", seconds)
+    status, out, err = result
+    # With -v, stderr says why a login was refused. After a success it has only debugging output.
+    messages = [line.strip("> ") for line in (out + ("" if status == 0 else err)).splitlines()
             if line and not line.startswith(("Loading", "Using best"))]
-    return IpmiAnswer(status == 0, "; ".join(told), seconds)
+    return IpmiResult(status == 0, "; ".join(messages), seconds)
 
 
-def _on_host(cluster: Asked, node: str, words: list[str], within: float) -> tuple[int, str, str] | None:
-    # what runs it inside the fabric would only fail, which looks like a device that does not answer
+def _run_on_host(cluster: BmcCluster, node: str, arguments: list[str], timeout_s: float) -> tuple[int, str, str] | None:
+    # Check first: otherwise the wrapper command fails, which looks like a device that does not reply.
     if shutil.which("ipmitool", path=_PATH) is None:
-        raise HostError("ipmitool is not installed: `fenceline doctor` says what installs it")
+        raise HostError("ipmitool is not installed: `fenceline doctor` shows how to install it")
     try:
-        done = subprocess.run(cluster.fabric.command(words), env={"IPMI_PASSWORD": cluster.bmc_password, "PATH": _PATH},
-                              capture_output=True, text=True, timeout=within, check=False)
+        result = subprocess.run(cluster.fabric.command(arguments), env={"IPMI_PASSWORD": cluster.bmc_password, "PATH": _PATH},
+                              capture_output=True, text=True, timeout=timeout_s, check=False)
     except subprocess.TimeoutExpired:
         return None
-    return done.returncode, done.stdout, done.stderr
+    return result.returncode, result.stdout, result.stderr
 
 
-def _in_guest(cluster: Asked, node: str, words: list[str], within: float) -> tuple[int, str, str] | None:
+def _run_in_guest(cluster: BmcCluster, node: str, arguments: list[str], timeout_s: float) -> tuple[int, str, str] | None:
     topology = cluster.topology
-    managed = topology.networks_with("management")[0]
-    asks = next((name for name in topology.cluster_nodes if name != node and managed in topology.networks_of(name)
+    management_network = topology.networks_with("management")[0]
+    client_node = next((name for name in topology.cluster_nodes if name != node and management_network in topology.networks_of(name)
                  and cluster.is_running(name)), None)
-    if asks is None:
-        raise HostError(f"no machine runs that could ask the fencing device of {node}")
+    if client_node is None:
+        raise HostError(f"no running node can query the fencing device of {node}")
     try:
-        # the password is not to be seen in the log of commands
-        done = cluster.session(asks).run("read -r IPMI_PASSWORD; export IPMI_PASSWORD; " + " ".join(words),
-                                         within=within, check=False, text=f"{cluster.bmc_password}\n")
+        # Pass the password on stdin to keep it out of the command log.
+        result = cluster.session(client_node).run("read -r IPMI_PASSWORD; export IPMI_PASSWORD; " + " ".join(arguments),
+                                         within=timeout_s, check=False, text=f"{cluster.bmc_password}\n")
     except Timeout:
         return None
-    return done.status, done.out, done.err
+    return result.status, result.out, result.err

@@ -1,9 +1,9 @@
-"""IPMI 2.0 (RMCP+) for one BMC: pyghmi's protocol code on a socket of our own.
+"""IPMI 2.0 (RMCP+) for one BMC: pyghmi's protocol code on a socket that the harness owns.
 
-pyghmi's own I/O is global to a process and tells sessions apart by the client's address and the BMC's *port*.
-With one BMC per node, all on port 623, a client that comes back with the source port it used for another BMC
-would be taken for a session of that one: the wrong node would be shot. So nothing of its I/O is used: packets
-come from our sockets, and sessions are found by the id that RMCP+ gives them.
+pyghmi's I/O is global to the process, and identifies a session by the client's address and the BMC's *port*. All BMCs
+here use port 623. A client that reuses a source port for another BMC would land in the first BMC's session, and the
+wrong node would be fenced. So pyghmi's I/O is not used: packets come from the harness's sockets, and sessions are
+looked up by their RMCP+ session id.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from pyghmi.ipmi.private.session import Session
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 
-IDLE = 120.0  # s after which a session that was not closed is forgotten
-_MOST_SESSIONS = 256
+IDLE_TIMEOUT_S = 120.0  # for sessions that the client did not close
+_MAX_SESSIONS = 256
 _RMCP_IPMI = b"\x06\x00\xff\x07"
 _RMCP_PLUS = 6
 _OPEN_SESSION, _RAKP1, _RAKP3 = 0x10, 0x12, 0x14
@@ -36,31 +36,34 @@ _ACTIONS = {0: "off", 1: "on", 2: "cycle", 3: "reset"}
 OK, NOT_IN_THIS_STATE, FAILED = 0x00, 0xD5, 0xFF
 _UNKNOWN_COMMAND, _BAD_FIELD = 0xC1, 0xCC
 
-#: Called with a completion code and, for status, whether the power is on; in the loop's thread.
-Answer = Callable[[int, bool], None]
-#: Called in the loop's thread with (action, the client's address, answer); the answer may come later.
-Request = Callable[[str, str, Answer], None]
+#: Called in the loop's thread with a completion code and, for a status request, whether the power is on.
+Reply = Callable[[int, bool], None]
+#: Called in the loop's thread with (action, the client's address, reply). The reply may be sent later.
+RequestHandler = Callable[[str, str, Reply], None]
 
 
-class _Os:
-    """The module ``os`` as pyghmi knows it: what it draws (session ids, nonces, the vectors of its encryption) comes
-    from the world whose packets it has at hand."""
+class _SeededOs:
+    """Replaces the module ``os`` inside pyghmi.
 
-    world: Clock = HOST_CLOCK
+    Its random bytes (session ids, nonces, initialization vectors) come from the clock of the cluster whose packet is
+    being handled, so simulations stay deterministic.
+    """
+
+    clock: Clock = HOST_CLOCK
 
     def urandom(self, size: int) -> bytes:
-        return self.world.random_bytes(size, "bmc")
+        return self.clock.random_bytes(size, "bmc")
 
     def __getattr__(self, name: str) -> Any:
         return getattr(os, name)
 
 
-_OS = pyghmi_server.os = pyghmi_session.os = _Os()
+_OS = pyghmi_server.os = pyghmi_session.os = _SeededOs()
 
 
 @dataclass(frozen=True, slots=True)
-class _Asked:
-    """What an answer must repeat of its request. pyghmi keeps only that of the latest one."""
+class _RequestHeader:
+    """The fields of a request that its reply must echo. pyghmi keeps them only for the latest request."""
 
     sequence: int
     requester_lun: int
@@ -71,20 +74,20 @@ class _Asked:
 
 
 class _ServerSession(ServerSession):
-    """One client's session. ``last`` is what went out last, for a client that asks again."""
+    """One client's session. It keeps its latest replies, in case the client retransmits."""
 
     def __new__(cls, *_: Any) -> _ServerSession:
-        return object.__new__(cls)  # pyghmi's takes other arguments than ours
+        return object.__new__(cls)  # pyghmi's __new__ takes different arguments
 
     def __init__(self, endpoint: Endpoint, client: tuple, request: bytes) -> None:
         self.endpoint = endpoint
-        self.seen = endpoint.clock.now()
-        self.handshake: tuple[bytes, bytes] = (b"", b"")  # the latest packet of it, and our answer
-        self.pending: _Asked | None = None
-        self.answered: tuple[_Asked, int, list[int]] | None = None
+        self.last_seen_s = endpoint.clock.now()
+        self.handshake: tuple[bytes, bytes] = (b"", b"")  # the latest handshake packet and the reply to it
+        self.pending: _RequestHeader | None = None
+        self.answered: tuple[_RequestHeader, int, list[int]] | None = None
         self.netpacket = b""
         super().__init__(endpoint.passwords, None, client, endpoint.socket, request, endpoint.uuid, endpoint)
-        # it has entered itself into pyghmi's global table, which nobody reads here
+        # The base class registered the session in pyghmi's global table, which is not used here.
         Session.bmc_handlers.pop(client, None)
 
     def _xmit_packet(self, retry: bool = True, delay_xmit: float | None = None,
@@ -98,24 +101,24 @@ class _ServerSession(ServerSession):
             self.clientpriv = getattr(self, "clientpriv", 4)
             super().handle_client_request(request)
             return
-        asked = _Asked(self.seqlun, self.rqlun, self.clientaddr, self.clientnetfn, self.clientcommand,
+        header = _RequestHeader(self.seqlun, self.rqlun, self.clientaddr, self.clientnetfn, self.clientcommand,
                        bytes(request["data"]))
-        if asked == self.pending:
-            return  # the client is impatient; the action must not be done twice
-        if self.answered is not None and asked == self.answered[0]:
-            self.answer(*self.answered)  # our answer was lost
+        if header == self.pending:
+            return  # a retransmission; the action must not run twice
+        if self.answered is not None and header == self.answered[0]:
+            self.answer(*self.answered)  # the reply was lost
             return
-        self.pending = asked
-        self.endpoint.dispatch(self, asked, request)
+        self.pending = header
+        self.endpoint.dispatch(self, header, request)
 
-    def answer(self, asked: _Asked, code: int, data: list[int]) -> None:
-        """Answers ``asked``, now or later."""
-        _OS.world = self.endpoint.clock
-        self.seqlun, self.rqlun, self.clientaddr = asked.sequence, asked.requester_lun, asked.requester
-        self.clientnetfn, self.clientcommand = asked.netfn, asked.command
-        if self.pending == asked:
+    def answer(self, header: _RequestHeader, code: int, data: list[int]) -> None:
+        """Send the reply to the request ``header``. It may be called long after the request."""
+        _OS.clock = self.endpoint.clock
+        self.seqlun, self.rqlun, self.clientaddr = header.sequence, header.requester_lun, header.requester
+        self.clientnetfn, self.clientcommand = header.netfn, header.command
+        if self.pending == header:
             self.pending = None
-        self.answered = (asked, code, data)
+        self.answered = (header, code, data)
         self._send_ipmi_net_payload(data=data, code=code)
 
     def close_server_session(self) -> None:
@@ -123,14 +126,14 @@ class _ServerSession(ServerSession):
 
 
 class Endpoint(Bmc):
-    """The BMC at the address that ``sock`` (UDP) is bound to. All methods belong to one thread.
+    """The BMC at the address that the UDP socket ``sock`` is bound to. Call all methods from one thread.
 
-    ``passwords`` maps user names to passwords; a change holds for sessions to come.
+    ``passwords`` maps user names to passwords. A change affects only new sessions.
     """
 
-    def __init__(self, sock: socket.socket, passwords: dict[str, str], request: Request,
+    def __init__(self, sock: socket.socket, passwords: dict[str, str], request: RequestHandler,
                  clock: Clock) -> None:
-        # not IpmiServer's: that makes a socket of its own and starts pyghmi's thread
+        # Skip IpmiServer.__init__, which would open its own socket and start pyghmi's thread.
         self.socket = self.serversocket = sock
         self.port = 623
         self.passwords = self.authdata = passwords
@@ -145,75 +148,75 @@ class Endpoint(Bmc):
         self._sessions: dict[bytes, _ServerSession] = {}
 
     def receive(self) -> None:
-        """Takes one packet from the socket and answers it. A malformed one is dropped."""
+        """Read one packet from the socket and handle it. A malformed packet is dropped."""
         try:
             packet, client = self.socket.recvfrom(4096, socket.MSG_DONTWAIT)
-        except (BlockingIOError, ConnectionRefusedError):  # refused: an ICMP for an earlier answer
+        except (BlockingIOError, ConnectionRefusedError):  # refused: an ICMP error for an earlier reply
             return
-        _OS.world = self.clock
-        with contextlib.suppress(ValueError, IndexError, KeyError, AttributeError):  # how pyghmi meets noise
-            self._take(packet, client)
+        _OS.clock = self.clock
+        with contextlib.suppress(ValueError, IndexError, KeyError, AttributeError):  # pyghmi's reactions to garbage
+            self._handle_packet(packet, client)
 
-    def drain(self) -> None:
-        """Throws one packet away: a BMC that is not there."""
+    def discard_packet(self) -> None:
+        """Read one packet and ignore it, as a dead BMC would."""
         with contextlib.suppress(OSError):
             self.socket.recv(4096, socket.MSG_DONTWAIT)
 
     def send(self, packet: bytes, client: tuple) -> None:
-        """Sends ``packet``; one that the network does not take is lost, as UDP's are."""
+        """Send ``packet``. It is silently lost if the network does not accept it."""
         with contextlib.suppress(OSError):
             self.socket.sendto(packet, client)
 
-    def forget_all(self) -> None:
-        """Drops all sessions."""
+    def drop_all_sessions(self) -> None:
+        """Drop all sessions."""
         self._sessions.clear()
 
     def forget(self, session: _ServerSession) -> None:
-        """Drops ``session``."""
+        """Drop ``session``."""
         self._sessions.pop(bytes(session.managedsessionid), None)
 
-    def dispatch(self, session: _ServerSession, asked: _Asked, request: dict[str, Any]) -> None:
-        """Answers a command of an established session."""
+    def dispatch(self, session: _ServerSession, header: _RequestHeader, request: dict[str, Any]) -> None:
+        """Handle a command in an established session."""
         netfn, command, data = request["netfn"], request["command"], request["data"]
         client = session.sockaddr[0]
 
         def answer(code: int, is_on: bool = False) -> None:
             is_status = command == _STATUS and code == OK
-            session.answer(asked, code, [int(is_on), 0, 0] if is_status else [])
+            session.answer(header, code, [int(is_on), 0, 0] if is_status else [])
 
         if netfn == _CHASSIS and command == _STATUS:
             self._request("status", client, answer)
         elif netfn == _CHASSIS and command == _CONTROL:
             action = _ACTIONS.get(data[0] & 0x0F) if data else None
             if action is None:  # diagnostic interrupt, soft shutdown
-                session.answer(asked, _BAD_FIELD, [])
+                session.answer(header, _BAD_FIELD, [])
             else:
                 self._request(action, client, answer)
         elif netfn == _CHASSIS and command == _IDENTIFY:
             self._request("identify", client, answer)
         elif netfn == 6 and command == 1:  # get device id
-            session.answer(asked, OK, [self.deviceid, self.revision, self.firmwaremajor, self.firmwareminor,
+            session.answer(header, OK, [self.deviceid, self.revision, self.firmwaremajor, self.firmwareminor,
                                        self.ipmiversion, self.additionaldevices, 0, 0, 0, 0, 0])
         else:
-            session.answer(asked, _UNKNOWN_COMMAND, [])
+            session.answer(header, _UNKNOWN_COMMAND, [])
 
-    def _take(self, packet: bytes, client: tuple) -> None:
+    def _handle_packet(self, packet: bytes, client: tuple) -> None:
         if len(packet) < 16 or packet[:4] != _RMCP_IPMI:
             return
         kind = packet[5] & 0x3F
         if packet[4] != _RMCP_PLUS or (kind == 0 and packet[6:10] == bytes(4)):
-            self.sessionless_data(packet, client)  # what can the channel do?
+            self.sessionless_data(packet, client)  # Get Channel Authentication Capabilities
         elif kind == _OPEN_SESSION:
             self._open(packet, client)
         else:
-            # the handshake names our session id in its payload, everything else in its header
-            identity = packet[20:24] if kind in _HANDSHAKE else packet[6:10]
-            session = self._sessions.get(identity)
+            # Handshake packets carry the session id in their payload, all others in their header.
+            session_id = packet[20:24] if kind in _HANDSHAKE else packet[6:10]
+            session = self._sessions.get(session_id)
             if session is None or session.sockaddr != client:
                 return
-            session.seen = self.clock.now()
+            session.last_seen_s = self.clock.now()
             if kind in _HANDSHAKE:
-                self._shake_hands(session, packet)
+                self._handle_handshake(session, packet)
             else:
                 session._handle_ipmi2_packet(bytearray(packet))
 
@@ -227,9 +230,11 @@ class Endpoint(Bmc):
         session.handshake = (packet, bytes(session.netpacket))
         self._sessions[bytes(session.managedsessionid)] = session
 
-    def _shake_hands(self, session: _ServerSession, packet: bytes) -> None:
-        """Asked again, it must get the same answer: a new one would come with a new random number, and the
-        client's next step, made from the old one, would be refused."""
+    def _handle_handshake(self, session: _ServerSession, packet: bytes) -> None:
+        """Handle a handshake packet, and give a retransmission the same reply as before.
+
+        A new reply would have a new nonce, and the client's next step, computed from the old one, would be rejected.
+        """
         if session.handshake[0] == packet:
             self.send(session.handshake[1], session.sockaddr)
             return
@@ -239,8 +244,8 @@ class Endpoint(Bmc):
             session.handshake = (packet, bytes(session.netpacket))
 
     def _expire(self) -> None:
-        limit = self.clock.now() - IDLE
-        for session in sorted(self._sessions.values(), key=lambda item: item.seen):
-            if session.seen >= limit and len(self._sessions) < _MOST_SESSIONS:
+        limit = self.clock.now() - IDLE_TIMEOUT_S
+        for session in sorted(self._sessions.values(), key=lambda item: item.last_seen_s):
+            if session.last_seen_s >= limit and len(self._sessions) < _MAX_SESSIONS:
                 break
             self.forget(session)

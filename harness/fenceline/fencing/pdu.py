@@ -1,4 +1,4 @@
-"""Power distribution units: outlets that are switched over SNMP, as APC's are, and the power of the machines behind."""
+"""Virtual power distribution units (PDUs), whose outlets are switched over SNMP like APC's and power the machines."""
 
 from __future__ import annotations
 
@@ -19,40 +19,44 @@ from fenceline.observe.loop import ObserverLoop
 
 PORT = 161  # UDP: snmp
 _ON, _OFF = 1, 2
-#: APC's PowerNet MIB: what kind of device it is, and of each outlet its name, its state and its switch.
-_KIND = (1, 3, 6, 1, 2, 1, 1, 2, 0)
+#: OIDs from APC's PowerNet MIB: the device type, and each outlet's name, state and control.
+_SYS_OBJECT_ID = (1, 3, 6, 1, 2, 1, 1, 2, 0)
 _RPDU = (1, 3, 6, 1, 4, 1, 318, 1, 3, 4, 5)
 _NAMES = (1, 3, 6, 1, 4, 1, 318, 1, 1, 12, 3, 5, 1, 1, 2)
 STATE = (1, 3, 6, 1, 4, 1, 318, 1, 1, 12, 3, 5, 1, 1, 4)
 SWITCH = (1, 3, 6, 1, 4, 1, 318, 1, 1, 12, 3, 3, 1, 1, 4)
-_CLOSE_PATIENCE = 10.0  # s that ``close`` waits for actions in progress
+_CLOSE_TIMEOUT_S = 10.0  # for switching in progress
 
 Outlet = tuple[str, int]
 
 
 class PduRack:
-    """The units of ``topology``, at UDP 161 of their addresses in the management network; ``community`` is their
-    password. ``power`` gives the machine of a node.
+    """The PDUs of ``topology``, on UDP port 161 of their addresses in the management network.
 
-    A machine is off when all outlets are that it is plugged into, and starts when one is on again. Each switching is
-    an ``outlet`` of the node; that which cuts its power, or gives it, is a ``bmc.request`` and a ``bmc.done`` too, as
-    those of any fencing device, with its ``device``. What the machine's driver can't do makes the run ``broken``.
+    A machine is off when all its outlets are off, and starts when one of them is switched on. Every change is recorded
+    as an ``outlet`` event of the node. A change that cuts or restores the node's power is also recorded as
+    ``bmc.request`` and ``bmc.done``, with the PDU in ``device``. A failure of the machine's driver is recorded as
+    ``broken``.
+
+    Args:
+        community: The SNMP community, which serves as the password.
+        power: Maps a node's name to its machine.
 
     Raises:
-        HostError: an address can't be bound, or the thread can't enter the fabric.
+        HostError: If an address cannot be bound, or the thread cannot enter the fabric.
     """
 
     def __init__(self, fabric: Networks, topology: Topology, log: EventLog, community: str,
                  power: Callable[[str], Machine]) -> None:
         self._log, self._community, self._machine_of = log, community, power
-        self._fed = {(unit, outlet): node for unit, pdu in topology.fencing.pdus.items()
+        self._node_by_outlet = {(unit, outlet): node for unit, pdu in topology.fencing.pdus.items()
                      for outlet, node in pdu.outlets.items()}
-        self._on = dict.fromkeys(self._fed, True)
+        self._on = dict.fromkeys(self._node_by_outlet, True)
         self._dead: set[str] = set()
-        self._lock = threading.Lock()  # one switching at a time: two outlets of one node may be told at once
+        self._lock = threading.Lock()  # serializes switching: two outlets of one node may get requests at once
         self._workers: list[Task] = []
         self._sockets: dict[str, socket.socket] = {}
-        self._loop = ObserverLoop(log, source="bmc") if self._fed else None
+        self._loop = ObserverLoop(log, source="bmc") if self._node_by_outlet else None
         try:
             for unit in topology.fencing.pdus:
                 self._open(unit, fabric, str(pdu_address(topology, unit)))
@@ -68,56 +72,56 @@ class PduRack:
         self._loop.add(sock, lambda: self._receive(unit, sock))
 
     def has_supply(self, node: str) -> bool:
-        """Whether some outlet gives ``node`` power, or it has its power from elsewhere."""
-        own = [self._on[outlet] for outlet, fed in self._fed.items() if fed == node]
-        return not own or any(own)
+        """Return whether an outlet supplies ``node``, or the node is not connected to any PDU."""
+        outlet_states = [self._on[outlet] for outlet, outlet_node in self._node_by_outlet.items() if outlet_node == node]
+        return not outlet_states or any(outlet_states)
 
     def kill(self, unit: str, dead: bool) -> None:
-        """Makes ``unit`` deaf and dumb, or hear again; its outlets stay as they are."""
+        """Make ``unit`` ignore all requests, or respond again. Its outlets do not change."""
         (self._dead.add if dead else self._dead.discard)(unit)
 
     def reset(self, node: str) -> None:
-        """Puts all outlets of ``node`` on, as people do who switch a machine on by hand; starts nothing."""
+        """Switch on all outlets of ``node``, as an operator would. This does not start the machine."""
         with self._lock:
-            for outlet, fed in self._fed.items():
-                if fed == node and not self._on[outlet]:
+            for outlet, outlet_node in self._node_by_outlet.items():
+                if outlet_node == node and not self._on[outlet]:
                     self._on[outlet] = True
-                    self._tell(outlet)
+                    self._record_outlet(outlet)
 
     def close(self) -> None:
-        """Ends the units; waits for switching in progress, at most 10 s. May be repeated."""
+        """Stop the PDUs, and wait up to 10 s for each switching in progress. Idempotent."""
         if self._loop is not None:
             self._loop.stop()
         for sock in self._sockets.values():
             sock.close()
         for worker in self._workers:
-            if not worker.join(_CLOSE_PATIENCE):
+            if not worker.join(_CLOSE_TIMEOUT_S):
                 self._log.record("scenario", None, "broken",
                                  {"reason": f"a power distribution unit's switching hangs: {worker.name}"})
 
     def _receive(self, unit: str, sock: socket.socket) -> None:
         try:
             packet, client = sock.recvfrom(4096, socket.MSG_DONTWAIT)
-        except (BlockingIOError, ConnectionRefusedError):  # refused: an ICMP for an earlier answer
+        except (BlockingIOError, ConnectionRefusedError):  # refused: an ICMP error for an earlier reply
             return
         if unit in self._dead:
             return
-        said = snmp.answer(packet, self._community, self._table(unit),
-                           lambda name, value: self._told(unit, name, value, client[0]))
-        if said is not None:
+        response = snmp.respond(packet, self._community, self._table(unit),
+                           lambda name, value: self._handle_set(unit, name, value, client[0]))
+        if response is not None:
             with contextlib.suppress(OSError):
-                sock.sendto(said, client)
+                sock.sendto(response, client)
 
     def _table(self, unit: str) -> Mapping[snmp.Oid, snmp.Value]:
-        found: dict[snmp.Oid, snmp.Value] = {_KIND: _RPDU}
-        for (name, outlet), node in self._fed.items():
+        table: dict[snmp.Oid, snmp.Value] = {_SYS_OBJECT_ID: _RPDU}
+        for (name, outlet), node in self._node_by_outlet.items():
             if name == unit:
                 state = _ON if self._on[name, outlet] else _OFF
-                found |= {(*_NAMES, outlet): node.encode(), (*STATE, outlet): state, (*SWITCH, outlet): state}
-        return found
+                table |= {(*_NAMES, outlet): node.encode(), (*STATE, outlet): state, (*SWITCH, outlet): state}
+        return table
 
-    def _told(self, unit: str, name: snmp.Oid, value: int, client: str) -> bool:
-        """Begins what was ordered: a unit answers at once, and its state tells when it is done."""
+    def _handle_set(self, unit: str, name: snmp.Oid, value: int, client: str) -> bool:
+        """Start switching an outlet. A PDU replies at once; the outlet's state shows when it is done."""
         if name[:-1] != SWITCH or value not in (_ON, _OFF):
             return False
 
@@ -126,41 +130,41 @@ class PduRack:
                 self._switch((unit, name[-1]), value == _ON, client)
 
         worker = Task(self._log.clock, work, f"pdu-{unit}-{name[-1]}")
-        self._workers = [*(one for one in self._workers if one.is_alive), worker]
+        self._workers = [*(task for task in self._workers if task.is_alive), worker]
         return True
 
     def _switch(self, outlet: Outlet, on: bool, client: str) -> None:
-        node = self._fed[outlet]
+        node = self._node_by_outlet[outlet]
         if self._on[outlet] == on:
             return
-        others = any(self._on[one] for one, fed in self._fed.items() if fed == node and one != outlet)
-        if others:
+        has_other_supply = any(self._on[other] for other, outlet_node in self._node_by_outlet.items() if outlet_node == node and other != outlet)
+        if has_other_supply:
             self._on[outlet] = on
-            self._tell(outlet)
+            self._record_outlet(outlet)
             return
         action = "on" if on else "off"
         self._log.record("bmc", node, "bmc.request", {"action": action, "from": client, "device": outlet[0]})
         error = self._power(self._machine_of(node), on)
         if error is None:
             self._on[outlet] = on
-            self._tell(outlet)
+            self._record_outlet(outlet)
         self._log.record("bmc", node, "bmc.done", {"action": action, "ok": error is None, "error": error,
                                                    "device": outlet[0]})
 
     def _power(self, machine: Machine, on: bool) -> str | None:
-        """Gives ``machine`` its power, or takes it; returns what went wrong."""
+        """Power ``machine`` on or off. Return the error message, if any."""
         try:
             if not on:
                 machine.power_off(why="fence")
             elif machine.power() is Power.OFF:
                 machine.start()
-        except Exception as error:  # whatever the driver raises is no fault of the cluster that asked for it
-            why = str(error) or repr(error)
+        except Exception as error:  # the cluster is not to blame for a driver failure
+            reason = str(error) or repr(error)
             self._log.record("scenario", None, "broken",
-                             {"reason": f"a power distribution unit could not switch {machine.name}: {why}"})
-            return why
+                             {"reason": f"a power distribution unit could not switch {machine.name}: {reason}"})
+            return reason
         return None
 
-    def _tell(self, outlet: Outlet) -> None:
-        self._log.record("bmc", self._fed[outlet], "outlet", {"device": outlet[0], "outlet": outlet[1],
+    def _record_outlet(self, outlet: Outlet) -> None:
+        self._log.record("bmc", self._node_by_outlet[outlet], "outlet", {"device": outlet[0], "outlet": outlet[1],
                                                               "on": self._on[outlet]})

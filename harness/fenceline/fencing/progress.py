@@ -1,4 +1,4 @@
-"""Whether a node's fencing device is still at work on it."""
+"""Determines from the event log whether the fencing of a node is still in progress."""
 
 from __future__ import annotations
 
@@ -6,27 +6,29 @@ from collections.abc import Sequence
 
 from fenceline.model.event import Event
 
-#: A device that was asked nothing for so long (ns) since it cut the power is not asked to give it again:
-#: fence_ipmilan's next question comes within 2 s, also on a busy machine.
+#: After this long without a request since the power cut, no power-on request will follow. fence_ipmilan sends its next
+#: request within 2 s, even on a busy machine.
 _QUIET_NS = 5 * 10**9
 
 
 def is_being_fenced(events: Sequence[Event], node: str, now_ns: int) -> bool:
-    """Whether the device of ``node``, which cut its power last, may yet be told to give it again: it was not told so
-    since, and is doing what it was asked, or was asked something just now."""
-    cut: Event | None = None
-    asked: Event | None = None  # what the device was last asked, or answered
+    """Return whether ``node`` was last powered off by its fencing device, which may still be asked to power it on.
+
+    That is the case if no power-on has been requested since, and the device is handling a request or had one recently.
+    """
+    power_cut: Event | None = None
+    last_bmc_event: Event | None = None  # the device's latest request or reply
     for event in reversed(events):
         if event.node != node:
             continue
         if event.kind.startswith("bmc."):
-            if event.kind == "bmc.done" and event.data.get("action") == "on" and cut is None:
+            if event.kind == "bmc.done" and event.data.get("action") == "on" and power_cut is None:
                 return False
-            asked = asked or event
-        elif event.kind in ("power.on", "power.off") and cut is None:
+            last_bmc_event = last_bmc_event or event
+        elif event.kind in ("power.on", "power.off") and power_cut is None:
             if event.kind == "power.on" or event.data.get("why") != "fence":
                 return False
-            cut = event
-        if cut is not None and asked is not None:
-            return asked.kind == "bmc.request" or now_ns - max(asked.t_ns, cut.t_ns) < _QUIET_NS
+            power_cut = event
+        if power_cut is not None and last_bmc_event is not None:
+            return last_bmc_event.kind == "bmc.request" or now_ns - max(last_bmc_event.t_ns, power_cut.t_ns) < _QUIET_NS
     return False

@@ -1,6 +1,6 @@
-"""As much of SNMP (RFC 1157, RFC 3416) as a power distribution unit needs: get, get-next and set, versions 1 and 2c.
+"""The subset of SNMP (RFC 1157, RFC 3416) that a PDU needs: get, get-next and set, in versions 1 and 2c.
 
-Pure: a packet in, a packet out. What a unit has is a table of numbers; see ``answer``.
+The functions do no I/O. A device is represented by a table of values by OID; see ``respond``.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 Oid = tuple[int, ...]
-#: A number, a text, or the name of a thing.
+#: An integer, an octet string or an OID.
 Value = int | bytes | Oid
 
 _INTEGER, _OCTETS, _NULL, _OID, _SEQUENCE = 0x02, 0x04, 0x05, 0x06, 0x30
@@ -17,57 +17,59 @@ _NO_SUCH_NAME, _BAD_VALUE = 2, 3
 _NO_SUCH_OBJECT, _END_OF_VIEW = b"\x80\x00", b"\x82\x00"
 
 
-def answer(packet: bytes, community: str, table: Mapping[Oid, Value],
-           switch: Callable[[Oid, int], bool]) -> bytes | None:
-    """What is sent back for ``packet``; None for one that is no request, or not of the ``community``: it is dropped, as
-    SNMP does. ``switch`` is told what is set, and says whether that can be."""
-    try:
-        version, said, kind, number, asked = _request(packet)
-    except (ValueError, IndexError, KeyError):
-        return None
-    if said != community.encode() or kind not in (_GET, _GET_NEXT, _SET):
-        return None
-    names = sorted(table)
-    found, error = [], (0, 0)
-    for place, (name, value) in enumerate(asked, 1):
-        if kind == _GET_NEXT:
-            name = next((one for one in names if one > name), None) or name
-            known = name != asked[place - 1][0]
-        else:
-            known = name in table
-        if not known:
-            missing = _END_OF_VIEW if kind == _GET_NEXT else _NO_SUCH_OBJECT
-            error = error if version or error[0] else (_NO_SUCH_NAME, place)
-            found.append((name, missing if version else _tlv(_NULL, b"")))
-        elif kind == _SET:
-            if not (isinstance(value, int) and switch(name, value)):
-                error = (_BAD_VALUE, place)
-            found.append((name, _value(value)))
-        else:
-            found.append((name, _value(table[name])))
-    if error[0]:
-        found = [(name, _value(value)) for name, value in asked]
-    pairs = b"".join(_tlv(_SEQUENCE, _value(name) + value) for name, value in found)
-    body = _value(number) + _value(error[0]) + _value(error[1]) + _tlv(_SEQUENCE, pairs)
-    return _tlv(_SEQUENCE, _value(version) + _tlv(_OCTETS, said) + _tlv(_RESPONSE, body))
+def respond(packet: bytes, community: str, table: Mapping[Oid, Value],
+           on_set: Callable[[Oid, int], bool]) -> bytes | None:
+    """Return the response to ``packet``, or None if it is not a request or has the wrong ``community``.
 
-
-def request(number: int, community: str, name: Oid, value: int | None = None) -> bytes:
-    """A question of version 1 for ``name``, or the order to set it to ``value``."""
-    pair = _tlv(_SEQUENCE, _value(name) + (_tlv(_NULL, b"") if value is None else _value(value)))
-    body = _value(number) + _value(0) + _value(0) + _tlv(_SEQUENCE, pair)
-    kind = _GET if value is None else _SET
-    return _tlv(_SEQUENCE, _value(0) + _tlv(_OCTETS, community.encode()) + _tlv(kind, body))
-
-
-def value_in(packet: bytes) -> Value | None:
-    """The first value of an answer.
-
-    Raises:
-        ValueError: it is none.
+    ``on_set`` is called with each OID and value to set, and returns whether the value is accepted.
     """
     try:
-        _, _, kind, _, pairs = _request(packet)
+        version, sent_community, kind, request_id, bindings = _decode_message(packet)
+    except (ValueError, IndexError, KeyError):
+        return None
+    if sent_community != community.encode() or kind not in (_GET, _GET_NEXT, _SET):
+        return None
+    names = sorted(table)
+    results, error = [], (0, 0)
+    for index, (name, value) in enumerate(bindings, 1):
+        if kind == _GET_NEXT:
+            name = next((candidate for candidate in names if candidate > name), None) or name
+            is_known = name != bindings[index - 1][0]
+        else:
+            is_known = name in table
+        if not is_known:
+            missing = _END_OF_VIEW if kind == _GET_NEXT else _NO_SUCH_OBJECT
+            error = error if version or error[0] else (_NO_SUCH_NAME, index)
+            results.append((name, missing if version else _tlv(_NULL, b"")))
+        elif kind == _SET:
+            if not (isinstance(value, int) and on_set(name, value)):
+                error = (_BAD_VALUE, index)
+            results.append((name, _encode_value(value)))
+        else:
+            results.append((name, _encode_value(table[name])))
+    if error[0]:
+        results = [(name, _encode_value(value)) for name, value in bindings]
+    pairs = b"".join(_tlv(_SEQUENCE, _encode_value(name) + value) for name, value in results)
+    body = _encode_value(request_id) + _encode_value(error[0]) + _encode_value(error[1]) + _tlv(_SEQUENCE, pairs)
+    return _tlv(_SEQUENCE, _encode_value(version) + _tlv(_OCTETS, sent_community) + _tlv(_RESPONSE, body))
+
+
+def encode_request(request_id: int, community: str, name: Oid, value: int | None = None) -> bytes:
+    """Return a version 1 request that gets ``name``, or sets it to ``value``."""
+    pair = _tlv(_SEQUENCE, _encode_value(name) + (_tlv(_NULL, b"") if value is None else _encode_value(value)))
+    body = _encode_value(request_id) + _encode_value(0) + _encode_value(0) + _tlv(_SEQUENCE, pair)
+    kind = _GET if value is None else _SET
+    return _tlv(_SEQUENCE, _encode_value(0) + _tlv(_OCTETS, community.encode()) + _tlv(kind, body))
+
+
+def first_value(packet: bytes) -> Value | None:
+    """Return the first value in a response.
+
+    Raises:
+        ValueError: If ``packet`` is not an SNMP response.
+    """
+    try:
+        _, _, kind, _, pairs = _decode_message(packet)
         if kind != _RESPONSE:
             raise ValueError("not an answer")
         return pairs[0][1]
@@ -75,50 +77,50 @@ def value_in(packet: bytes) -> Value | None:
         raise ValueError(f"not SNMP: {packet[:20]!r}") from error
 
 
-def _request(packet: bytes) -> tuple[int, bytes, int, int, list[tuple[Oid, Value | None]]]:
-    """(version, community, kind, number, pairs)."""
-    _, message, _ = _read(packet, 0, _SEQUENCE)
-    _, version, at = _read(message, 0, _INTEGER)
-    _, community, at = _read(message, at, _OCTETS)
-    kind, body, _ = _read(message, at)
-    _, number, at = _read(body, 0, _INTEGER)
+def _decode_message(packet: bytes) -> tuple[int, bytes, int, int, list[tuple[Oid, Value | None]]]:
+    """Return (version, community, PDU type, request id, variable bindings)."""
+    _, message, _ = _read_tlv(packet, 0, _SEQUENCE)
+    _, version, offset = _read_tlv(message, 0, _INTEGER)
+    _, community, offset = _read_tlv(message, offset, _OCTETS)
+    kind, body, _ = _read_tlv(message, offset)
+    _, request_id, offset = _read_tlv(body, 0, _INTEGER)
     for _ in range(2):
-        _, _, at = _read(body, at, _INTEGER)
-    _, pairs, _ = _read(body, at, _SEQUENCE)
-    found, at = [], 0
-    while at < len(pairs):
-        _, pair, at = _read(pairs, at, _SEQUENCE)
-        _, name, inside = _read(pair, 0, _OID)
-        tag, value, _ = _read(pair, inside)
-        found.append((_oid(name), {_INTEGER: lambda raw: int.from_bytes(raw, "big", signed=True), _OCTETS: bytes,
-                                   _OID: _oid}.get(tag, lambda raw: None)(value)))
-    return int.from_bytes(version, "big"), community, kind, int.from_bytes(number, "big", signed=True), found
+        _, _, offset = _read_tlv(body, offset, _INTEGER)
+    _, pairs, _ = _read_tlv(body, offset, _SEQUENCE)
+    bindings, offset = [], 0
+    while offset < len(pairs):
+        _, pair, offset = _read_tlv(pairs, offset, _SEQUENCE)
+        _, name, value_offset = _read_tlv(pair, 0, _OID)
+        tag, value, _ = _read_tlv(pair, value_offset)
+        bindings.append((_decode_oid(name), {_INTEGER: lambda raw: int.from_bytes(raw, "big", signed=True), _OCTETS: bytes,
+                                   _OID: _decode_oid}.get(tag, lambda raw: None)(value)))
+    return int.from_bytes(version, "big"), community, kind, int.from_bytes(request_id, "big", signed=True), bindings
 
 
-def _read(data: bytes, at: int, wanted: int | None = None) -> tuple[int, bytes, int]:
-    """(tag, content, where the next begins) of the element at ``at``."""
-    tag, length = data[at], data[at + 1]
-    at += 2
+def _read_tlv(data: bytes, offset: int, expected_tag: int | None = None) -> tuple[int, bytes, int]:
+    """Return (tag, content, offset of the next element) for the element at ``offset``."""
+    tag, length = data[offset], data[offset + 1]
+    offset += 2
     if length & 0x80:
         count = length & 0x7F
-        length = int.from_bytes(data[at:at + count], "big")
-        at += count
-    if at + length > len(data) or (wanted is not None and tag != wanted):
-        raise ValueError("not what was expected")
-    return tag, data[at:at + length], at + length
+        length = int.from_bytes(data[offset:offset + count], "big")
+        offset += count
+    if offset + length > len(data) or (expected_tag is not None and tag != expected_tag):
+        raise ValueError("truncated element or unexpected tag")
+    return tag, data[offset:offset + length], offset + length
 
 
-def _oid(raw: bytes) -> Oid:
-    numbers, one = [raw[0] // 40, raw[0] % 40], 0
+def _decode_oid(raw: bytes) -> Oid:
+    numbers, number = [raw[0] // 40, raw[0] % 40], 0
     for byte in raw[1:]:
-        one = one << 7 | byte & 0x7F
+        number = number << 7 | byte & 0x7F
         if not byte & 0x80:
-            numbers.append(one)
-            one = 0
+            numbers.append(number)
+            number = 0
     return tuple(numbers)
 
 
-def _value(value: Value | None) -> bytes:
+def _encode_value(value: Value | None) -> bytes:
     if value is None:
         return _tlv(_NULL, b"")
     if isinstance(value, int):

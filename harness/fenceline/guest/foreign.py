@@ -1,7 +1,8 @@
-"""Guests with a disk of their own, which no recipe of ours made: how their seed gets in, and what it does there.
+"""Seeds guests that boot a user-supplied disk instead of Fenceline's image.
 
-systemd 256 and newer takes units from the machine's firmware (systemd.system-credentials(7), ``systemd.extra-unit.*``
-and ``systemd.unit-dropin.*``), so that nothing need be in the image. An older one has the unit of ``unit()`` in it.
+systemd 256 and newer accept units from the machine's firmware (systemd.system-credentials(7), ``systemd.extra-unit.*``
+and ``systemd.unit-dropin.*``), so the disk needs no preparation. With an older systemd, the disk must contain the unit
+from ``unit()``.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ ExecStart=/bin/sh -c 'udevadm settle -t 60; tar -xp --keep-directory-symlink -f 
 [Install]
 WantedBy=sysinit.target
 """
-#: What our own images have, and a seed relies on.
+#: Files that Fenceline's own images contain and that a seed relies on.
 _OVERLAY = Path(__file__).parents[1] / "machines/recipe/overlay"
 _AGENT = "/etc/systemd/system/fenceline-agent.service"
 _SSHD = """\
@@ -43,20 +44,22 @@ UseDNS no
 
 
 def unit() -> str:
-    """The unit that lets a seed in, for an image whose systemd is older than 256."""
+    """Return the unit that unpacks the seed, for a disk whose systemd is older than 256."""
     return _UNIT
 
 
 def credentials() -> list[str]:
-    """What the machine's firmware tells its systemd (SMBIOS, type 11): the unit, and who wants it."""
-    told = {f"systemd.extra-unit.{UNIT}": _UNIT, "systemd.unit-dropin.sysinit.target": f"[Unit]\nWants={UNIT}\n"}
+    """Return the SMBIOS type 11 strings that pass the unit to systemd and enable it."""
+    files = {f"systemd.extra-unit.{UNIT}": _UNIT, "systemd.unit-dropin.sysinit.target": f"[Unit]\nWants={UNIT}\n"}
     return [f"io.systemd.credential.binary:{name}={base64.b64encode(text.encode()).decode()}"
-            for name, text in told.items()]
+            for name, text in files.items()]
 
 
 def seed_foreign(topology: Topology, node: str, seed: Seed) -> None:
-    """Adds to the seed of ``node`` what our own images have by themselves, and keeps its udev and network service from
-    what the seed's own lines set up."""
+    """Add the files that Fenceline's own images already contain to the seed of ``node``.
+
+    Also keep the guest's udev and network services away from the cards that the seed configures.
+    """
     cards = {network: mac(topology, node, network) for network in topology.networks_of(node)}
     for network, card in cards.items():
         seed.add(f"/etc/systemd/network/10-fenceline-{network}.link",
@@ -69,5 +72,5 @@ def seed_foreign(topology: Topology, node: str, seed: Seed) -> None:
     seed.add("/etc/ssh/sshd_config.d/fenceline.conf", _SSHD)
     seed.add(_PROGRAM, Path(__file__).with_name("foreign.sh").read_text(), 0o755)
     managed = [*topology.stack.units(topology),
-               *(daemon.name for service in topology.services.values() for daemon in service.daemons)]
+               *(application.name for service in topology.services.values() for application in service.daemons)]
     seed.add("/etc/fenceline/managed", "\n".join(dict.fromkeys(managed)) + "\n")

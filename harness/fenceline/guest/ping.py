@@ -1,4 +1,4 @@
-"""Ping from inside a guest: the command, and the pure parser of what it says."""
+"""Runs ping inside a guest: the command line, and a parser for its output."""
 
 from __future__ import annotations
 
@@ -13,9 +13,15 @@ _TIMES = re.compile(r"= [\d.]+/([\d.]+)/[\d.]+/([\d.]+) ms")
 
 @dataclass(frozen=True, slots=True)
 class Ping:
-    """``sent`` and ``received`` packets, ``duplicates`` beyond those, ``reordered`` that came after a later one;
-    mean round trip and its deviation in ms, None where nothing came back; ``gaps`` between what came back, where one
-    packet or more were lost."""
+    """The result of one ping run.
+
+    Attributes:
+        duplicates: Duplicate replies, which ``received`` does not count.
+        reordered: Replies that arrived after a later one.
+        mean_ms: The mean round-trip time, or None if there was no reply.
+        deviation_ms: Its deviation, or None if there was no reply.
+        gaps: The number of runs of consecutive lost packets.
+    """
 
     sent: int
     received: int
@@ -27,33 +33,34 @@ class Ping:
 
     @property
     def lost_percent(self) -> float:
-        """Share of the packets that did not come back, in %."""
+        """The share of packets without a reply, in percent."""
         return 100 * (1 - self.received / self.sent) if self.sent else 0.0
 
 
 def ping_command(address: str, count: int, interval: float) -> list[str]:
-    """Asks ``address`` ``count`` times, every ``interval`` s; the last answer may take 1 s."""
+    """Return the command that pings ``address`` ``count`` times, every ``interval`` s. It waits 1 s for the last reply.
+    """
     return ["ping", "-n", "-c", str(count), "-i", f"{interval:g}", "-W", "1", address]
 
 
 def parse_ping(text: str) -> Ping:
-    """What iputils' ping said.
+    """Parse the output of iputils' ping.
 
     Raises:
-        ValueError: it is not ping's summary.
+        ValueError: If it has no summary.
     """
     totals = _TOTALS.search(text)
     if not totals:
         raise ValueError(f"not an output of ping: {text[-200:]!r}")
     times = _TIMES.search(text)
-    fresh = [int(_SEQUENCE.search(line)[1]) for line in text.splitlines()
+    sequences = [int(_SEQUENCE.search(line)[1]) for line in text.splitlines()
              if "bytes from" in line and "DUP!" not in line and _SEQUENCE.search(line)]
     return Ping(int(totals[1]), int(totals[2]), text.count("(DUP!)"),
-                sum(later < before for before, later in pairwise(fresh)),
+                sum(later < earlier for earlier, later in pairwise(sequences)),
                 float(times[1]) if times else None, float(times[2]) if times else None,
-                _gaps(int(totals[1]), set(fresh)))
+                _gaps(int(totals[1]), set(sequences)))
 
 
 def _gaps(sent: int, received: set[int]) -> int:
-    """How many runs of lost packets there are among those numbered 1 to ``sent``."""
+    """Return the number of runs of lost packets among the sequence numbers 1 to ``sent``."""
     return sum(number not in received and (number == 1 or number - 1 in received) for number in range(1, sent + 1))

@@ -1,7 +1,8 @@
-"""The seed: what makes the one image a certain node. A tar on the node's second disk, unpacked over / at boot.
+"""The seed: the files that turn the shared image into one particular node.
 
-At each boot it brings what is Fenceline's own in a node (``RENEWED``) and runs its shell lines. All other files are
-another tar in it, unpacked by the first boot only: what somebody changes there afterwards stays changed.
+It is a tar archive on the node's second disk, unpacked over / at boot. Every boot restores Fenceline's own files
+(``RESTORED_PREFIXES``) and runs the seed's shell commands. All other files are in a nested archive that only the first
+boot unpacks, so later changes to them persist.
 """
 
 from __future__ import annotations
@@ -12,13 +13,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-#: How the paths begin that each boot writes anew.
-RENEWED = ("/etc/fenceline/", "/usr/lib/fenceline/", "/etc/systemd/system/fenceline-")
-_FIRST = "/etc/fenceline/first.tar"
-#: Runs in /. On the disk before it is marked as done: a power cut just after a first boot must not leave empty files.
+#: Paths with these prefixes are restored at every boot.
+RESTORED_PREFIXES = ("/etc/fenceline/", "/usr/lib/fenceline/", "/etc/systemd/system/fenceline-")
+_FIRST_BOOT_ARCHIVE = "/etc/fenceline/first.tar"
+#: Runs in /. It syncs before it writes the marker, so that a power cut just after the first boot leaves no empty files.
 _FIRST_BOOT = f"""\
 if [ ! -e var/lib/fenceline/seeded ]; then
-    tar -xp --keep-directory-symlink -f .{_FIRST} && sync && mkdir -p var/lib/fenceline && : >var/lib/fenceline/seeded
+    tar -xp --keep-directory-symlink -f .{_FIRST_BOOT_ARCHIVE} && sync && mkdir -p var/lib/fenceline && : >var/lib/fenceline/seeded
 fi"""
 _BLOCK = 64 * 1024
 _LATE_UNIT = """\
@@ -35,10 +36,13 @@ ExecStart=/bin/sh -x /etc/fenceline/late.sh
 
 @dataclass
 class Seed:
-    """Files for one node, and what its boot runs.
+    """The files of one node, and the commands that its boot runs.
 
-    ``setup`` are lines of shell that run at each boot before any service (addresses, modules); ``late`` run when the
-    node's units have been asked for, in the background of the boot, and may wait for other machines.
+    Attributes:
+        files: (text, mode) by absolute path.
+        setup: Shell lines that run at each boot before any service, for addresses and modules.
+        late: Shell lines that run in the background after the units were requested. They may wait for other machines.
+        units: The systemd units to start.
     """
 
     files: dict[str, tuple[str, int]] = field(default_factory=dict)
@@ -47,34 +51,34 @@ class Seed:
     units: list[str] = field(default_factory=list)
 
     def add(self, path: str, text: str, mode: int = 0o644) -> None:
-        """Puts a file with ``text`` at the absolute ``path``."""
+        """Add a file with ``text`` at the absolute ``path``."""
         self.files[path] = (text, mode)
 
     def write(self, path: Path) -> None:
-        """Writes the tar, padded to whole blocks as a disk needs."""
-        files = {name: content for name, content in self.files.items() if name.startswith(RENEWED)}
-        first = {name: content for name, content in self.files.items() if name not in files}
+        """Write the archive to ``path``, padded to whole blocks so that it can be a disk."""
+        files = {name: content for name, content in self.files.items() if name.startswith(RESTORED_PREFIXES)}
+        first_boot_files = {name: content for name, content in self.files.items() if name not in files}
         files["/etc/fenceline/up.sh"] = (_script([_FIRST_BOOT, *self.setup]), 0o755)
         files["/etc/fenceline/late.sh"] = (_script(self.late), 0o755)
         files["/etc/systemd/system/fenceline-late.service"] = (_LATE_UNIT, 0o644)
         units = [*self.units, "fenceline-late.service"] if self.late else self.units
         files["/etc/fenceline/units"] = ("\n".join(units) + "\n", 0o644)
         packed = {name: (text.encode(), mode) for name, (text, mode) in files.items()}
-        packed[_FIRST] = (_tar({name: (text.encode(), mode) for name, (text, mode) in first.items()}), 0o600)
-        with path.open("wb") as raw:
-            raw.write(_tar(packed))
-            raw.truncate(-(-raw.tell() // _BLOCK) * _BLOCK)
+        packed[_FIRST_BOOT_ARCHIVE] = (_tar({name: (text.encode(), mode) for name, (text, mode) in first_boot_files.items()}), 0o600)
+        with path.open("wb") as file:
+            file.write(_tar(packed))
+            file.truncate(-(-file.tell() // _BLOCK) * _BLOCK)
 
 
 def _tar(files: Mapping[str, tuple[bytes, int]]) -> bytes:
-    """An archive of ``files`` ({absolute path: (content, mode)}), the same bytes each time."""
-    made = io.BytesIO()
-    with tarfile.open(fileobj=made, mode="w", format=tarfile.GNU_FORMAT) as tar:
+    """Return a reproducible archive of ``files`` ({absolute path: (content, mode)})."""
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w", format=tarfile.GNU_FORMAT) as tar:
         for name, (data, mode) in sorted(files.items()):
             info = tarfile.TarInfo(name.lstrip("/"))
             info.size, info.mode = len(data), mode
             tar.addfile(info, io.BytesIO(data))
-    return made.getvalue()
+    return buffer.getvalue()
 
 
 def _script(lines: list[str]) -> str:

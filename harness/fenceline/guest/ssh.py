@@ -1,4 +1,4 @@
-"""The one way into a guest: commands over SSH that always end, by an answer or by a deadline."""
+"""Runs commands in a guest over SSH. Every call returns or fails by its deadline."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import ClusterError, CommandFailed, MachineError, Timeout
 
 _TCP_USER_TIMEOUT_MS = 5000
-#: What an Ed25519 key is made of (RFC 8032, 5.1.5).
+#: The length of an Ed25519 secret (RFC 8032, 5.1.5).
 KEY_BYTES = 32
-_CHECK = b"same"  # of OpenSSH's PROTOCOL.key: any number, twice, by which one sees that a passphrase was the right one
+_CHECK_NUMBER = b"same"  # OpenSSH's PROTOCOL.key: an arbitrary number, stored twice to verify a passphrase
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,28 +34,31 @@ class KeyPair:
 
 
 def make_key(secret: bytes) -> KeyPair:
-    """The Ed25519 key of ``secret`` (``KEY_BYTES``); made per run, never stored in the image."""
+    """Return the Ed25519 key for ``secret`` (``KEY_BYTES`` long). Keys are made per run and never stored in the image.
+    """
     key = Ed25519PrivateKey.from_private_bytes(secret)
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
     blob = base64.b64decode(public.split()[1])
     raw = key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)
-    # not the library's own: that draws the check number, and the same secret gives another text each time
-    inner = _CHECK * 2 + b"".join(map(_string, (b"ssh-ed25519", raw, secret + raw, b"")))
-    inner += bytes(range(1, 1 + -len(inner) % 8))
-    whole = (b"openssh-key-v1\0" + _string(b"none") * 2 + _string(b"") + (1).to_bytes(4, "big") + _string(blob)
-             + _string(inner))
-    lines = textwrap.wrap(base64.b64encode(whole).decode(), 70)
+    # Encoded by hand: the library picks a random check number, so the same secret would give a different text.
+    private_section = _CHECK_NUMBER * 2 + b"".join(map(_ssh_string, (b"ssh-ed25519", raw, secret + raw, b"")))
+    private_section += bytes(range(1, 1 + -len(private_section) % 8))
+    encoded = (b"openssh-key-v1\0" + _ssh_string(b"none") * 2 + _ssh_string(b"") + (1).to_bytes(4, "big") + _ssh_string(blob)
+             + _ssh_string(private_section))
+    lines = textwrap.wrap(base64.b64encode(encoded).decode(), 70)
     private = "\n".join(["-----BEGIN OPENSSH PRIVATE KEY-----", *lines, "-----END OPENSSH PRIVATE KEY-----", ""])
     return KeyPair(private, public.decode())
 
 
-def _string(data: bytes) -> bytes:
+def _ssh_string(data: bytes) -> bytes:
     return len(data).to_bytes(4, "big") + data
 
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """What a command gave: ``status`` its exit status (-1: the connection was lost), ``seconds`` how long it took."""
+    """The result of a command. ``status`` is its exit status, or -1 if the connection was lost; ``seconds`` its
+    duration.
+    """
 
     command: str
     status: int
@@ -69,7 +72,7 @@ class Result:
         return self.status == 0
 
     def checked(self, node: str) -> Result:
-        """The same; raises CommandFailed if it ended on ``node`` with another status than 0."""
+        """Return this result, or raise CommandFailed, naming ``node``, if the status is not 0."""
         if not self.ok:
             raise CommandFailed(f"{node}: `{self.command}` gave {self.status}",
                                 (self.err or self.out).strip()[-2000:], self.status)
@@ -77,9 +80,9 @@ class Result:
 
 
 class Session:
-    """Commands on one guest. Connects when needed, again after a reboot. Thread-safe.
+    """Runs commands on one guest. It connects on demand and reconnects after a reboot. Thread-safe.
 
-    ``connect`` makes a TCP connection to the guest inside the fabric and takes a timeout in seconds.
+    ``connect`` takes a timeout in seconds and returns a TCP connection to the guest inside the fabric.
     """
 
     def __init__(self, node: str, connect: Callable[[float], socket.socket], key: KeyPair, host_key: KeyPair,
@@ -91,22 +94,22 @@ class Session:
         import io
         self._key = paramiko.Ed25519Key.from_private_key(io.StringIO(key.private))
         self._transport: paramiko.Transport | None = None
-        self._closed = 0  # times: what was begun before the last is no connection to the present guest
-        self._lock = threading.Lock()  # of these two; never held while something is waited for
+        self._close_count = 0  # a connection begun before the latest close may lead to a previous boot
+        self._lock = threading.Lock()  # guards the two fields above; never held during a wait
         self._connecting = threading.Lock()
 
     def run(self, command: str | Sequence[str], within: float = 30.0, check: bool = True,
             text: str | None = None) -> Result:
-        """Runs ``command`` (a sequence is quoted) with ``text`` as its input.
+        """Run ``command`` with the input ``text``. A sequence is shell-quoted.
 
         Raises:
-            Timeout: no end within ``within`` seconds (the command may go on in the guest).
-            MachineError: the guest can't be reached.
-            ClusterError: ``check``, and the command failed or the connection was lost meanwhile.
+            Timeout: If the command does not end in ``within`` seconds. It may keep running in the guest.
+            MachineError: If the guest cannot be reached.
+            ClusterError: With ``check``, if the command fails or the connection is lost while it runs.
         """
         line = command if isinstance(command, str) else shlex.join(command)
-        begun = self._clock.now()
-        deadline = begun + within
+        start_s = self._clock.now()
+        deadline = start_s + within
         transport, channel = self._channel(deadline)
         try:
             channel.settimeout(max(0.1, deadline - self._clock.now()))
@@ -116,13 +119,13 @@ class Session:
             channel.shutdown_write()
             out, err = self._collect(channel, deadline, line, self._clock)
             if not channel.status_event.wait(max(0.05, deadline - self._clock.now())):
-                raise Timeout(f"{self.node}: `{line}` did not end within {within:g} s", self._clock.now() - begun)
-            result = Result(line, channel.exit_status, out, err, self._clock.now() - begun)
+                raise Timeout(f"{self.node}: `{line}` did not end within {within:g} s", self._clock.now() - start_s)
+            result = Result(line, channel.exit_status, out, err, self._clock.now() - start_s)
         except (TimeoutError, paramiko.SSHException, EOFError, OSError) as error:
-            self._drop(transport)
-            waited = self._clock.now() - begun
+            self._discard(transport)
+            waited_s = self._clock.now() - start_s
             if isinstance(error, TimeoutError):
-                raise Timeout(f"{self.node}: `{line}` did not end within {within:g} s", waited) from error
+                raise Timeout(f"{self.node}: `{line}` did not end within {within:g} s", waited_s) from error
             raise MachineError(f"{self.node}: connection lost during `{line}`: {error!r}") from error
         finally:
             channel.close()
@@ -132,7 +135,7 @@ class Session:
     def _collect(channel: paramiko.Channel, deadline: float, line: str, clock: Clock) -> tuple[str, str]:
         out, err = [], []
         while True:
-            # looked at first: what came before the end is there by now
+            # Read the flag first: all data that preceded the end is then already buffered.
             ended = channel.eof_received or channel.closed
             if channel.recv_ready():
                 out.append(channel.recv(65536))
@@ -141,11 +144,11 @@ class Session:
             elif ended:
                 break
             else:
-                left = deadline - clock.now()
-                if left <= 0:
+                remaining_s = deadline - clock.now()
+                if remaining_s <= 0:
                     raise TimeoutError(line)
-                # paramiko has no wait on both streams: wait on the first, look at the second 50 times a second
-                channel.settimeout(min(0.02, left))
+                # paramiko cannot wait on both streams. Wait on stdout, and poll stderr 50 times a second.
+                channel.settimeout(min(0.02, remaining_s))
                 with contextlib.suppress(TimeoutError):
                     data = channel.recv(65536)
                     if data:
@@ -158,14 +161,14 @@ class Session:
             try:
                 return transport, transport.open_session(timeout=max(0.5, deadline - self._clock.now()))
             except (paramiko.SSHException, EOFError, OSError) as error:
-                # a transport to a machine that has been rebooted looks alive until it is used
-                self._drop(transport)
+                # A transport to a rebooted machine looks alive until it is used.
+                self._discard(transport)
                 if attempt == 2 or self._clock.now() >= deadline:
                     raise MachineError(f"{self.node}: no SSH session: {error!r}") from error
         raise AssertionError("unreachable")
 
     def _connected(self, deadline: float) -> paramiko.Transport:
-        """The connection, made if need be: by one caller, for whom the others wait."""
+        """Return the connection, and open it if necessary. One caller connects while the others wait."""
         if not self._connecting.acquire(timeout=max(0.0, deadline - self._clock.now())):
             raise MachineError(f"{self.node}: no SSH: another command is still connecting")
         try:
@@ -173,37 +176,37 @@ class Session:
                 with self._lock:
                     if self._transport is not None and self._transport.is_active():
                         return self._transport
-                    closed = self._closed
-                made = self._open(deadline)
+                    close_count = self._close_count
+                new_transport = self._open(deadline)
                 with self._lock:
-                    if closed == self._closed:
-                        self._transport = made
-                        return made
-                made.close()
+                    if close_count == self._close_count:
+                        self._transport = new_transport
+                        return new_transport
+                new_transport.close()
                 if self._clock.now() >= deadline:
                     raise MachineError(f"{self.node}: no SSH: the connection was dropped while it was made")
         finally:
             self._connecting.release()
 
-    def _drop(self, transport: paramiko.Transport) -> None:
-        """``transport`` is of no use any more."""
+    def _discard(self, transport: paramiko.Transport) -> None:
+        """Close ``transport``, and forget it if it is the current one."""
         with self._lock:
             if self._transport is transport:
                 self._transport = None
         transport.close()
 
     def _open(self, deadline: float) -> paramiko.Transport:
-        left = max(0.5, deadline - self._clock.now())
+        remaining_s = max(0.5, deadline - self._clock.now())
         transport = None
         try:
-            sock = self._connect(left)
+            sock = self._connect(remaining_s)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _TCP_USER_TIMEOUT_MS)
             transport = paramiko.Transport(sock)
-            transport.banner_timeout = left
-            transport.auth_timeout = left
+            transport.banner_timeout = remaining_s
+            transport.auth_timeout = remaining_s
             transport.daemon = True
-            transport.start_client(timeout=left)
+            transport.start_client(timeout=remaining_s)
             if transport.get_remote_server_key().get_base64() != self._host_key:
                 raise MachineError(f"{self.node}: the guest's SSH host key is not the one of this run")
             transport.auth_publickey("root", self._key)
@@ -215,39 +218,44 @@ class Session:
             raise MachineError(f"{self.node}: no SSH: {error!r}") from error
 
     def wait(self, within: float) -> float:
-        """Waits until the guest answers; returns the time that it took (s).
+        """Wait until the guest runs commands, and return the seconds that this took.
 
         Raises:
-            Timeout: it did not within ``within`` seconds.
+            Timeout: If it does not in ``within`` seconds.
         """
-        return wait_for_answer(self, self._clock, within, "answer on SSH")
+        return wait_until_reachable(self, self._clock, within, "answer on SSH")
 
     def close(self) -> None:
-        """Drops the connection, and one that is being made; the next command makes a new one. Waits for nobody: who
-        answers that a machine is off must not wait for somebody else's attempt to reach it."""
+        """Drop the connection, including one that is being opened. The next command reconnects.
+
+        This never blocks: reporting that a machine is off must not wait for another thread's attempt to reach it.
+        """
         with self._lock:
-            self._closed += 1
+            self._close_count += 1
             transport, self._transport = self._transport, None
         if transport is not None:
             transport.close()
 
 
-def wait_for_answer(session: Session, clock: Clock, within: float, what: str) -> float:
-    """Waits until ``session`` does a command; returns the time that it took (s). Raises Timeout, with ``what`` it did
-    not do."""
-    begun = clock.now()
-    last = "never tried"
-    while (left := begun + within - clock.now()) > 0:
+def wait_until_reachable(session: Session, clock: Clock, within: float, expected_action: str) -> float:
+    """Wait until ``session`` runs a command, and return the seconds that this took.
+
+    Raises:
+        Timeout: After ``within`` seconds. The message says that the node did not ``expected_action``.
+    """
+    start_s = clock.now()
+    last_error = "never tried"
+    while (remaining_s := start_s + within - clock.now()) > 0:
         try:
-            session.run("true", within=min(left, 10.0))
-            return clock.now() - begun
+            session.run("true", within=min(remaining_s, 10.0))
+            return clock.now() - start_s
         except (MachineError, Timeout, ClusterError) as error:
-            last = error.message
+            last_error = error.message
         clock.sleep(0.1)  # a refused connection gives no event to wait for
-    raise Timeout(f"{session.node} did not {what} within {within:g} s ({last})", clock.now() - begun)
+    raise Timeout(f"{session.node} did not {expected_action} within {within:g} s ({last_error})", clock.now() - start_s)
 
 
 def write_private_key(key: KeyPair, path: Path) -> None:
-    """Puts ``key`` where OpenSSH's own client takes it."""
+    """Write ``key`` to ``path`` in the form and with the mode that OpenSSH's client requires."""
     path.touch(mode=0o600)
     path.write_text(key.private)

@@ -31,7 +31,7 @@ def state_dir() -> Path:
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One undo action. ``kind`` selects the function in ``fenceline.journal.reap``; ``undo`` holds its arguments."""
+    """One undo action. ``kind`` selects the function in ``fenceline.machines.reaper``; ``undo`` holds its arguments."""
 
     id: int
     kind: str

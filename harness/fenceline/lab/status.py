@@ -7,7 +7,7 @@ from dataclasses import asdict
 from typing import Any
 
 from fenceline.core.errors import FencelineError
-from fenceline.fencing.bmc import bmcs
+from fenceline.fencing.bmc import bmc_settings
 from fenceline.judge import build_history, certain_outages; from fenceline.judge.timeline import outages
 from fenceline.lab.control import ClusterInfo
 from fenceline.machines.protocol import Power
@@ -72,7 +72,7 @@ def _node(cluster: Any, node: str, state: ClusterState | None) -> dict[str, Any]
         "role": cluster.topology.nodes[node].role,
         "power": str(cluster.machines[node].power()),
         "address": str(management_address(cluster.topology, node)),
-        "bmc": bmcs(cluster.topology, cluster.bmc_password).get(node),
+        "bmc": bmc_settings(cluster.topology, cluster.bmc_password).get(node),
         "coordinator": bool(state and state.coordinator == node),
         # The node's last report, which is stale if it is not running.
         "own_quorum": cluster.agents.quorum_of(node) if cluster.is_running(node) else None,

@@ -23,7 +23,7 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError, FaultError, FencelineError, MachineError
 from fenceline.core.wait import Deadline
-from fenceline.journal.reap import reap_journal
+from fenceline.machines.reaper import reap_journal
 from fenceline.judge import judgement_to_json
 from fenceline.lab.manual_reboots import ManualRebootWatcher
 from fenceline.lab.control import NameLock, ClusterInfo
@@ -288,7 +288,7 @@ class Supervisor:
 
     def _run(self, node: str, command: str, given_up: Callable[[], bool]) -> dict[str, Any]:
         try:
-            result = self._cluster.session(node).run(command, timeout_s=_COMMAND_TIMEOUT_S, check=False, given_up=given_up)
+            result = self._cluster.session(node).run(command, timeout_s=_COMMAND_TIMEOUT_S, check=False, is_cancelled=given_up)
         except MachineError:
             self._refuse_if_stopping()  # Report the shutdown if that was the cause.
             raise

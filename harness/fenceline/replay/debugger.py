@@ -114,7 +114,7 @@ class Debugger:
             self._arm()
         if self._moment.number == self.comparison.count:
             clock = self._pool.log.clock
-            if clock.calendar.is_between:
+            if clock.calendar.is_between_turns:
                 self._pause()
             else:
                 clock.calendar.at(clock.calendar.now, self._pause)

@@ -7,6 +7,6 @@ from fenceline.machines.virtual.calendar import Calendar
 
 @pytest.fixture
 def calendar(tmp_path):
-    made = Calendar(tmp_path / "clock", patience=5)
+    made = Calendar(tmp_path / "clock", turn_limit_s=5)
     yield made
     made.close()

@@ -8,7 +8,7 @@ import socket
 import struct
 import threading
 
-from fenceline.machines.virtual.vhost import _HEADER, Device
+from fenceline.machines.virtual.devices.vhost import _HEADER, Device
 
 SIZE = 1 << 20
 _RING = 0x1000  # bytes of the memory for each ring: 64 entries of everything

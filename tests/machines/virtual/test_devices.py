@@ -8,11 +8,11 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import MachineError
-from fenceline.machines.virtual.console import Console
-from fenceline.machines.virtual.disk import CACHE, SECTOR, Disk, Medium
-from fenceline.machines.virtual.frames import NO_HEADER, Frame
-from fenceline.machines.virtual.nic import CARRIER_DELAY, NetworkCard
-from fenceline.machines.virtual.switch import Port, Switch
+from fenceline.machines.virtual.devices.console import Console
+from fenceline.machines.virtual.devices.disk import CACHE_BYTES, SECTOR, Disk, Medium
+from fenceline.machines.virtual.network.frames import NO_HEADER, Frame
+from fenceline.machines.virtual.network.nic import CARRIER_DELAY, NetworkCard
+from fenceline.machines.virtual.network.switch import Port, Switch
 
 from .frontend import Frontend
 
@@ -25,10 +25,10 @@ class Listener(Port):
     def __init__(self, mac):
         super().__init__("listener")
         self.mac = bytes.fromhex(mac.replace(":", ""))
-        self.heard = []
+        self.feed = []
 
     def deliver(self, frame):
-        self.heard.append(frame)
+        self.feed.append(frame)
 
 
 def frame(source, target, body=b"hello"):
@@ -84,7 +84,7 @@ def test_a_request_takes_its_time(guest, disk):
 
 def test_beyond_the_end_is_an_error_and_so_is_a_bad_sector(guest, disk):
     assert request(guest, 1, 64, b"x" * SECTOR)[0] == 1
-    disk.bad = range(7, 8)
+    disk.bad_sectors = range(7, 8)
     assert request(guest, 0, 6, length=2 * SECTOR)[0] == 1
     assert request(guest, 0, 5, length=2 * SECTOR)[0] == 0
 
@@ -112,9 +112,9 @@ def test_which_sectors_a_power_cut_spares_comes_from_the_seed(calendar, tmp_path
 
 
 def test_a_full_cache_pushes_the_oldest_writes_onto_the_medium():
-    medium = Medium(size=2 * CACHE)
+    medium = Medium(size=2 * CACHE_BYTES)
     medium.write(0, b"o" * SECTOR)
-    medium.write(SECTOR, b"n" * CACHE)
+    medium.write(SECTOR, b"n" * CACHE_BYTES)
     medium.lose_cache()
     assert medium.read(0, SECTOR + 1) == b"o" * SECTOR + b"\0"
 
@@ -150,7 +150,7 @@ def test_a_frame_goes_from_a_guest_to_the_switch_and_back(calendar, tmp_path):
     guest.put(guest.at(0), NO_HEADER + sent)
     guest.offer(1, (guest.at(0), 12 + len(sent), False))
     calendar.run_until(1_000_000)
-    assert [one.data for one in other.heard] == [sent] and guest.used(1) == [(0, 0)]
+    assert [one.data for one in other.feed] == [sent] and guest.used(1) == [(0, 0)]
     back = frame(OTHER, MAC, b"y" * 600)
     for number in (1, 2):  # it needs two buffers
         guest.offer(0, (guest.at(number), 512, True))
@@ -227,7 +227,7 @@ def test_a_pulled_cable_is_told_to_the_guest_and_carries_nothing(calendar, tmp_p
     guest.offer(0, (guest.at(1), 512, True))
     card.deliver(Frame(frame(OTHER, MAC)))
     calendar.run_until(1_000_000)
-    assert not other.heard and not guest.used(0)
+    assert not other.feed and not guest.used(0)
     calendar.run_until(CARRIER_DELAY)
     news = [kind for kind, _ in guest.calls if kind == 2]
     assert len(news) == 1 and card.config()[6:] == b"\0\0"

@@ -7,10 +7,10 @@ import struct
 
 import pytest
 
-from fenceline.machines.virtual.frames import checksum
-from fenceline.machines.virtual.host import RST, SYN, TCP, Host, pseudo_header
-from fenceline.machines.virtual.switch import Rule, Switch
-from fenceline.machines.virtual.tcp import Connection
+from fenceline.machines.virtual.network.frames import checksum
+from fenceline.machines.virtual.network.host import RST, SYN, TCP, Host, pseudo_header
+from fenceline.machines.virtual.network.switch import Rule, Switch
+from fenceline.machines.virtual.network.tcp import Connection
 
 SERVER, CLIENT, MOVED = "10.0.0.1", "10.0.0.2", "10.0.0.9"
 SECOND = 10**9
@@ -146,7 +146,7 @@ def test_who_is_not_there_is_asked_for_three_times_and_then_given_up(lan, calend
 def test_a_ping_is_answered(lan, calendar):
     switch, server, client = lan
     seen = []
-    client._take_packet = lambda packet, mac: seen.append(packet[20:])
+    client._handle_packet = lambda packet, mac: seen.append(packet[20:])
     ping = b"\x08\0\0\0" + b"abcdefgh"
     client.send(CLIENT, SERVER, 1, ping[:2] + checksum(ping).to_bytes(2, "big") + ping[4:])
     calendar.run_until(SECOND)

@@ -14,16 +14,16 @@ import pytest
 
 from fenceline.guest.seed import Seed
 from fenceline.machines.image.guest_image import find_image
-from fenceline.machines.virtual.build import find_kernel
+from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.clock import EPOCH, STRETCH
-from fenceline.machines.virtual.console import Console
-from fenceline.machines.virtual.disk import Disk, Medium
-from fenceline.machines.virtual.machine import Kernel
-from fenceline.machines.virtual.nic import NetworkCard
-from fenceline.machines.virtual.seeded import seed_of, seeded_library
-from fenceline.machines.virtual.switch import LATENCY, Switch
-from fenceline.machines.virtual.work import PROFILES, Work
+from fenceline.machines.virtual.devices.console import Console
+from fenceline.machines.virtual.devices.disk import Disk, Medium
+from fenceline.machines.virtual.kernel_process import KernelProcess
+from fenceline.machines.virtual.network.nic import NetworkCard
+from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
+from fenceline.machines.virtual.network.switch import LATENCY, Switch
+from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(find_kernel() is None or find_image() is None,
                                                    reason="needs the image and the virtual machines' kernel")]
@@ -46,7 +46,7 @@ def folder():
 class World:
     """Two guests at a switch; ``said`` is what the first one's script says, with its time."""
 
-    def __init__(self, folder: Path, script: str, seed: int = 1, work: Work = PROFILES["free"],
+    def __init__(self, folder: Path, script: str, seed: int = 1, work: WorkCosts = PROFILES["free"],
                  cpus: list[int] | None = None) -> None:
         folder.mkdir()
         self.calendar = Calendar(folder / "clock", EPOCH)
@@ -68,11 +68,11 @@ class World:
                        Disk(self.calendar, f"{name}.vdb", home / "vdb", Medium(folder / f"{name}.seed")),
                        NetworkCard(self.calendar, f"{name}.lan", home / "lan", switch, f"52:54:00:00:00:0{number}"),
                        Console(self.calendar, f"{name}.hvc0", home / "hvc0", self._heard)]
-            self.kernels.append(Kernel(self.calendar, find_kernel().binary, name, number, home, home / "console",
+            self.kernels.append(KernelProcess(self.calendar, find_kernel().binary, name, number, home, home / "console",
                                        devices, 256 << 20, work=work))
         for kernel in self.kernels:
             kernel.power_on({"LD_PRELOAD": str(seeded_library()),
-                             "FENCELINE_SEED": str(seed_of(seed, kernel.name, 1))}, lambda: None)
+                             "FENCELINE_SEED": str(kernel_seed(seed, kernel.name, 1))}, lambda: None)
 
     def _heard(self, data: bytes) -> None:
         self.said.append((self.calendar.now, data.decode(errors="replace")))
@@ -133,9 +133,9 @@ def test_a_machine_that_was_paused_while_it_worked_goes_on_with_what_was_due_mea
         one = world.kernels[0]
         for _ in range(20):
             world.calendar.run_until(world.calendar.now + 77_777_777)
-            world.calendar.pause(one.place)
+            world.calendar.pause(one.client)
             world.calendar.run_until(world.calendar.now + SECOND)
-            world.calendar.resume(one.place)
+            world.calendar.resume(one.client)
         world.until("the end", 600)
         assert "woke" in "".join(text for _, text in world.said)
         assert "BUG" not in one.console.read_text(errors="replace")

@@ -14,9 +14,9 @@ from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets, Shaping
 from fenceline.machines.network.sockets import ArpFrames
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.fabric import VirtualFabric
-from fenceline.machines.virtual.frames import HEADER, Frame
-from fenceline.machines.virtual.sockets import VirtualPoller
+from fenceline.machines.virtual.network.fabric import VirtualFabric
+from fenceline.machines.virtual.network.frames import HEADER, Frame
+from fenceline.machines.virtual.network.sockets import VirtualPoller
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 from tests.machines.virtual.test_world import Card
@@ -97,11 +97,11 @@ def test_duplicates_reordering_and_corruption(fabric, cards, clock):
     assert 80 < sum(late < 1 for _, late in sent(clock, cards)) < 160
     fabric.unshape("rs-02", "service", "netem")
     fabric.shape("rs-02", "service", Shaping(corrupted=50))
-    cards[1].heard.clear()
+    cards[1].feed.clear()
     for _ in range(100):
         cards[0].say(cards[1].mac, MINE + bytes(100))
     clock.sleep(1)
-    assert 25 < sum(any(data[16:]) for data in cards[1].heard) < 75
+    assert 25 < sum(any(data[16:]) for data in cards[1].feed) < 75
 
 
 def test_losses_come_in_a_row(fabric, cards, clock):
@@ -133,10 +133,10 @@ def test_a_rate_is_what_passes_of_a_flood(fabric, cards, cluster):
 
 def test_one_kind_is_dropped_at_the_entry_and_counted_once(fabric, cards, clock):
     fabric.drop("kind", [Drop(Packets("arp"), [("rs-01", "service"), ("rs-02", "service")])])
-    assert fabric.has_rules("kind") and fabric.dropped("kind") == (0, 0)
+    assert fabric.has_rules("kind") and fabric.drop_counts("kind") == (0, 0)
     heard = fabric.frames("service", ArpFrames())
     assert not fabric.answers_arp("rs-01", "service", 0.35)
-    assert fabric.dropped("kind") == (4, 4), "its answers; what we asked is not a machine's"
+    assert fabric.drop_counts("kind") == (4, 4), "its answers; what we asked is not a machine's"
     cards[1].say(body=b"\x08\x06")
     clock.sleep(1)
     assert heard.read() is None, "who looks on sees what passed"
@@ -149,7 +149,7 @@ def test_one_kind_is_dropped_at_the_entry_and_counted_once(fabric, cards, clock)
 def test_a_share_is_dropped_of_whoever_sends(fabric, cards, clock):
     fabric.drop("share", [Drop(Packets())], percent=30)
     fabric.flood("rs-01", "service", 100_000, 1.0, 100)
-    seen, dropped = fabric.dropped("share")
+    seen, dropped = fabric.drop_counts("share")
     assert seen == 1000 and 230 < dropped < 370
 
 
@@ -170,7 +170,7 @@ def test_a_stranger_answers_for_an_address_until_he_leaves(fabric, cards, cluste
     cards[0].say(body=bytes.fromhex("08060001080006040001") + cards[0].mac + cards[0].ip + bytes(6) + vip.packed)
     clock.sleep(0.5)
     stranger = bytes.fromhex(FOREIGN_MAC.replace(":", ""))
-    assert any(data[:6] == cards[0].mac and data[6:12] == stranger for data in cards[0].heard)
+    assert any(data[:6] == cards[0].mac and data[6:12] == stranger for data in cards[0].feed)
     with pytest.raises(FaultError, match="still there"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)

@@ -20,16 +20,16 @@ from fenceline.host import process
 from fenceline.machines.drivers import make_driver
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.sockets import ArpFrames, TcpTo
-from fenceline.machines.virtual import seeded, session, shell
-from fenceline.machines.virtual.capture import PcapFile
+from fenceline.machines.virtual import shell; from fenceline.machines.virtual import console_session
+from fenceline.machines.virtual.network.capture import PcapFile
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.fabric import VirtualFabric
-from fenceline.machines.virtual.frames import Frame
-from fenceline.machines.virtual.host import Host
-from fenceline.machines.virtual.session import CommandLine, ConsoleSession
-from fenceline.machines.virtual.sockets import VirtualPoller
-from fenceline.machines.virtual.stream import LineStream
-from fenceline.machines.virtual.switch import Port
+from fenceline.machines.virtual.network.fabric import VirtualFabric
+from fenceline.machines.virtual.network.frames import Frame
+from fenceline.machines.virtual.network.host import Host
+from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSession
+from fenceline.machines.virtual.network.sockets import VirtualPoller
+from fenceline.machines.virtual.agent_stream import LineStream
+from fenceline.machines.virtual.network.switch import Port
 from fenceline.model.addressing import address, bmc_address
 from fenceline.model.load import load_topology
 
@@ -49,7 +49,7 @@ class Card(Port):
     def __init__(self, fabric, node, network, answers=True):
         super().__init__(f"{node}.{network}")
         self.mac = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
-        self.switch, self.expect_reply, self.heard = fabric.switches[network], answers, []
+        self.switch, self.expect_reply, self.feed = fabric.switches[network], answers, []
         self.ip = address(fabric.topology, node, network).packed
         self.switch.plug_in(self)
         fabric.cards[node, network] = self
@@ -58,7 +58,7 @@ class Card(Port):
         self.switch.send(self, Frame((target + self.mac + body).ljust(60, b"\0")))
 
     def deliver(self, frame):
-        self.heard.append(frame.data)
+        self.feed.append(frame.data)
         if self.expect_reply and self.is_up and frame.ethertype == 0x0806 and frame.data[38:42] == self.ip:
             self.say(frame.data[6:12], bytes.fromhex("08060001080006040002") + self.mac + self.ip + frame.data[22:32])
 
@@ -91,12 +91,12 @@ def test_lost_links_are_lost_one_way_and_counted_on_both_ends(fabric, cards, clo
             cards[0].say()
             cards[1].say()
     assert fabric.count_frames(watches, 1.0, talk) == [100, 100, 100]
-    fabric.lose("split", [("service", "rs-01", "rs-02")])
+    fabric.drop_frames("split", [("service", "rs-01", "rs-02")])
     assert fabric.has_rules("split") and not fabric.has_rules("spl")
     assert fabric.count_frames(watches, 1.0, talk) == [100, 0, 100]
     fabric.remove_rules("split")
     assert not fabric.has_rules("split")
-    fabric.lose("some", [("service", "rs-01", "rs-02")], percent=40)
+    fabric.drop_frames("some", [("service", "rs-01", "rs-02")], percent=40)
     sent, heard, _ = fabric.count_frames(watches, 1.0, talk)
     assert sent == 100 and 40 < heard < 80
 
@@ -169,14 +169,14 @@ def test_an_agents_line_is_read_as_it_comes_and_ends_with_its_machine(clock):
     stream = LineStream(clock)
     with pytest.raises(BlockingIOError):
         stream.read(10)
-    stream.heard(b"tick\n")
+    stream.feed(b"tick\n")
     assert stream.read(3) == b"tic" and stream.ready()
     stream.end()
     assert stream.read(10) == b"k\n" and stream.read(10) == b""
 
 
 def test_a_capture_has_virtual_stamps_and_begins_anew_when_it_is_full(fabric, cards, clock, tmp_path):
-    capture = PcapFile(clock.calendar, fabric.switches["service"], tmp_path / "made" / "s.pcap", snap=40, size=200)
+    capture = PcapFile(clock.calendar, fabric.switches["service"], tmp_path / "made" / "s.pcap", snap_length=40, size=200)
     clock.sleep(1.5)
     for _ in range(4):
         cards[0].say()
@@ -192,20 +192,20 @@ class Line:
 
     def __init__(self, clock):
         self.said = []
-        self.line = CommandLine(clock, "rs-01", self)
+        self.line = CommandChannel(clock, "rs-01", self)
         self.session = ConsoleSession(self.line)
 
     def write(self, data):
         self.said.append(json.loads(data))
 
     def answer(self, number, status=0, out=b"", err=b""):
-        self.line.heard((json.dumps({"id": number, "status": status, "out": base64.b64encode(out).decode(),
+        self.line.feed((json.dumps({"id": number, "status": status, "out": base64.b64encode(out).decode(),
                                      "err": base64.b64encode(err).decode()}) + "\n").encode())
 
 
 def test_a_command_waits_for_the_machine_and_gives_what_it_gave(clock):
     end = Line(clock)
-    clock.calendar.at(10**9, lambda: end.line.heard(b'garbage\n{"id": 0}\n'))
+    clock.calendar.at(10**9, lambda: end.line.feed(b'garbage\n{"id": 0}\n'))
     clock.calendar.at(3 * 10**9, lambda: end.answer(1, 0, b"out", b"err"))
     result = end.session.run(["echo", "a b"], text="in")
     assert end.said == [{"id": 1, "command": "echo 'a b'", "input": "in"}]
@@ -216,13 +216,13 @@ def test_a_command_that_fails_ends_too_late_or_is_lost_is_told(clock):
     end = Line(clock)
     with pytest.raises(MachineError, match="does not serve its command line"):
         end.session.run("true", within=2)
-    end.line.heard(b'{"id": 0}\n')
+    end.line.feed(b'{"id": 0}\n')
     clock.calendar.after(5, lambda: end.answer(1, 3, err=b"no such thing"))
     with pytest.raises(ClusterError, match="gave 3"):
         end.session.run("false")
     with pytest.raises(Timeout, match="did not end within 4 s"):
         end.session.run("sleep", within=4)
-    clock.calendar.after(5, end.line.gone)
+    clock.calendar.after(5, end.line.on_power_off)
     with pytest.raises(MachineError, match="connection was lost"):
         end.session.run("reboot")
     with pytest.raises(Timeout):
@@ -231,15 +231,15 @@ def test_a_command_that_fails_ends_too_late_or_is_lost_is_told(clock):
 
 def test_a_command_for_which_nobody_waits_is_given_up(clock):
     end = Line(clock)
-    end.line.heard(b'{"id": 0}\n')
+    end.line.feed(b'{"id": 0}\n')
     with pytest.raises(MachineError, match="nobody waits for `sleep 1000` any more"):
-        end.session.run("sleep 1000", within=600, given_up=lambda: clock.now() > 5)
+        end.session.run("sleep 1000", within=600, is_cancelled=lambda: clock.now() > 5)
     assert clock.now() < 10
 
 
 def test_a_machine_that_starts_no_process_is_asked_again(clock):
     end = Line(clock)
-    end.line.heard(b'{"id": 0}\n')
+    end.line.feed(b'{"id": 0}\n')
     clock.calendar.after(10**9, lambda: end.answer(1, 126, err=b"can't start new thread"))
     clock.calendar.after(3 * 10**9, lambda: end.answer(2, 0))
     assert end.session.wait(20) == pytest.approx(3)
@@ -265,7 +265,7 @@ def test_the_machines_end_does_what_it_is_asked(tmp_path):
     ours, theirs = pty.openpty()
     import tty
     tty.setraw(theirs)
-    program = Path(session.__file__).with_name("shell.py")
+    program = Path(console_session.__file__).with_name("shell.py")
     process = subprocess.Popen([sys.executable, str(program), os.ttyname(theirs)])
     try:
         with os.fdopen(ours, "rb+", buffering=0) as line:
@@ -289,8 +289,8 @@ def test_the_machines_end_does_what_it_is_asked(tmp_path):
 
 def test_random_numbers_come_from_the_seed(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path))
-    library = seeded.seeded_library()
-    assert library == seeded.seeded_library() and library.parent.parent == tmp_path
+    library = seeded_random.seeded_library()
+    assert library == seeded_random.seeded_library() and library.parent.parent == tmp_path
 
     def drawn(seed):
         code = "import ctypes; b = ctypes.create_string_buffer(16); ctypes.CDLL(None).getrandom(b, 16, 0); print(b.raw)"
@@ -298,7 +298,7 @@ def test_random_numbers_come_from_the_seed(tmp_path, monkeypatch):
         return subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True, text=True,
                               check=True).stdout
     assert drawn(1) == drawn(1) != drawn(2)
-    assert seeded.seed_of(1, "rs-01", 1) != seeded.seed_of(1, "rs-01", 2) != seeded.seed_of(2, "rs-01", 1)
+    assert seeded_random.kernel_seed(1, "rs-01", 1) != seeded_random.kernel_seed(1, "rs-01", 2) != seeded_random.kernel_seed(2, "rs-01", 1)
 
 
 def test_a_world_stays_on_one_cpu_until_it_ends(fabric, clock):
@@ -318,7 +318,7 @@ def test_a_world_goes_where_no_other_one_is(fabric, clock, monkeypatch):
     try:
         os.sched_setaffinity(other.pid, {taken})
         monkeypatch.setattr(os, "listdir", lambda _: [str(other.pid)])
-        clock.stay()
+        clock.pin_cpus()
         assert taken not in os.sched_getaffinity(0)
     finally:
         monkeypatch.undo()
@@ -342,7 +342,7 @@ def test_what_a_world_before_left_takes_no_cpu(fabric, clock, monkeypatch):
             one.stdin.close()
             os.waitid(os.P_PID, one.pid, os.WEXITED | os.WNOWAIT)
         monkeypatch.setattr(os, "listdir", lambda _: [str(one.pid) for one in (*ended, other)])
-        clock.stay()
+        clock.pin_cpus()
         assert os.sched_getaffinity(0) == {free}
     finally:
         monkeypatch.undo()

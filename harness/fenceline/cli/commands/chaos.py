@@ -308,7 +308,7 @@ def shrink(args: argparse.Namespace) -> int:
 
 def reap_dead() -> None:
     """Remove the machines that killed workers have left."""
-    from fenceline.journal.reap import reap
+    from fenceline.machines.reaper import reap
 
     for result in reap():
         for problem in result.problems:

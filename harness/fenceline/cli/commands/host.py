@@ -127,7 +127,7 @@ def kernel_key(args: argparse.Namespace) -> int:
 
 def reap(args: argparse.Namespace) -> int:
     """Remove what killed runs have left."""
-    from fenceline.journal.reap import reap as reap_journals
+    from fenceline.machines.reaper import reap as reap_journals
 
     removed = [f"cluster {name}: its name and socket" for name in control.remove_dead()]
     problems = []

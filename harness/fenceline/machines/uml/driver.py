@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.places import search_path
-from fenceline.guest.base import seed_built_in
+from fenceline.guest.base_seed import seed_modprobe_stub
 from fenceline.guest.seed import Seed
 from fenceline.host.sandbox import Sandbox
 from fenceline.host import process
@@ -191,7 +191,7 @@ class UmlDriver:
     def seed(self, seed: Seed) -> None:
         """Prepare the guest for the compiled kernel. Debian's kernel needs nothing."""
         if self._uses_compiled_kernel:
-            seed_built_in(seed)
+            seed_modprobe_stub(seed)
 
     def session(self, node: str) -> None:
         """Return None: commands run over SSH."""

@@ -1,23 +1,23 @@
-"""What machines in virtual time need of a host."""
+"""The host checks of the virtual-time driver."""
 
 from __future__ import annotations
 
 from fenceline.machines.doctor.checks import Check, State
 from fenceline.machines.doctor.host_info import HostInfo
-from fenceline.machines.virtual.build import TOOLS, find_kernel
+from fenceline.machines.virtual.kernel_build import TOOLS, find_kernel
 
 
-def kernel(host: HostInfo) -> Check:
-    """Their kernel, which is compiled once."""
-    found = find_kernel()
-    if found is not None:
-        return Check("virtual kernel", State.OK, f"{found.binary.parent}, Linux {found.source}")
-    lacking = sorted({package for tool, package in TOOLS.items() if host.which(tool) is None})
+def check_kernel(host: HostInfo) -> Check:
+    """Check whether the driver's kernel has been compiled."""
+    built = find_kernel()
+    if built is not None:
+        return Check("virtual kernel", State.OK, f"{built.binary.parent}, Linux {built.source}")
+    missing = sorted({package for tool, package in TOOLS.items() if host.which(tool) is None})
     text = "not in the cache: compiled once, 10 to 30 minutes"
     fix = "fenceline kernel build"
-    if lacking:
-        text, fix = f"{text}; what compiles it is not there", f"apt-get install {' '.join(lacking)}; then: {fix}"
-    return Check("virtual kernel", State.MISSING, text, fix, ("virtual",), tuple(lacking))
+    if missing:
+        text, fix = f"{text}; what compiles it is not there", f"{text}; the build tools are missing"
+    return Check("virtual kernel", State.MISSING, text, fix, ("virtual",), tuple(missing))
 
 
-CHECKS = (kernel,)
+CHECKS = (check_kernel,)

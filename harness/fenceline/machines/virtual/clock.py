@@ -1,9 +1,8 @@
-"""The clock of a virtual world: whoever of the harness waits, lets the world go on.
+"""The clock of a simulation. Virtual time advances only while all of the harness's threads wait.
 
-Threads that the clock knows (the one that made it, and those that it started) run one at a time, each until it waits;
-in the order in which they became ready. When none is ready, whoever waited last does what is due next in the calendar,
-until one is. So the harness takes no virtual time for what it computes, and a run has one course, whatever the host
-does meanwhile.
+The clock manages the thread that created it and the threads that it started. They run one at a time, each until it
+waits, in the order in which they became ready. When none is ready, the thread that waited last steps the calendar until
+one is. So the harness's computations take no virtual time, and a run's trace does not depend on the host's load.
 """
 
 from __future__ import annotations
@@ -20,48 +19,50 @@ from fenceline.core.errors import MachineError
 from fenceline.core.poller import Poller
 from fenceline.host.process import pin_to_one_cpu, spare_cpus
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.switch import LATENCY
+from fenceline.machines.virtual.network.switch import LATENCY
 
-#: The time of day at which a world begins, ns since 1970: the same in each, as guests see it. 2027-01-15 08:00 UTC.
+#: The time of day that guests see when any simulation begins, in ns since 1970: 2027-01-15 08:00 UTC.
 EPOCH = 1_800_000_000_000_000_000
-#: ns for which a machine that has work is not interrupted: a tenth of its scheduler's tick.
+#: How long (ns) a busy machine runs without interrupts: a tenth of its scheduler's tick.
 STRETCH = 1_000_000
-_MORE_CPUS = 3  # a fifth of all work is Python's, which does one thing at a time
+_MAX_EXTRA_CPUS = 3  # a fifth of all work is Python code, which does not run in parallel
 
 
-class _Turn:
-    """A thread's place in the order. What a ``Condition`` calls when it is notified is ``release``."""
+class _Waiter:
+    """The scheduling state of one thread. It acts as a ``Condition``'s waiter, whose ``release`` is called on notify.
+    """
 
     def __init__(self, clock: VirtualClock, name: str) -> None:
         self.name = name
         self._clock = clock
-        self.go: queue.SimpleQueue[None] = queue.SimpleQueue()  # as a semaphore: threading's is written in Python
+        # used as a semaphore, because threading.Semaphore is slow Python code
+        self.go: queue.SimpleQueue[None] = queue.SimpleQueue()
         self.wait_number = 0
         self.is_waiting = False
         self.was_notified = False
 
     def release(self) -> None:
-        """Something that it waits for may be so."""
+        """Mark the thread as notified and ready to run."""
         self.was_notified = True
         self._clock.make_ready(self)
 
 
 class _Thread(threading.Thread):
-    """A thread of the clock's; to wait for its end is a wait of the clock's too."""
+    """A thread that the clock schedules. Joining it waits in virtual time."""
 
     def __init__(self, clock: VirtualClock, work: Callable[[], object], name: str) -> None:
         super().__init__(name=name, daemon=True)
         self._clock, self._work = clock, work
-        self._turn = _Turn(clock, name)
+        self._waiter = _Waiter(clock, name)
         self._ended = threading.Condition()
         self._has_ended = False
 
     def run(self) -> None:
-        self._turn.go.get()
+        self._waiter.go.get()
         try:
-            self._clock.enter(self._turn)
+            self._clock.enter(self._waiter)
             self._work()
-        except Ended:
+        except SimulationEnded:
             pass
         finally:
             with self._ended:
@@ -70,36 +71,36 @@ class _Thread(threading.Thread):
             self._clock.leave()
 
     def join(self, timeout: float | None = None) -> None:
-        if not self._clock.is_known():
+        if not self._clock.is_managed_thread():
             super().join(timeout)
             return
         end = None if timeout is None else self._clock.now() + timeout
         with self._ended:
             while not self._has_ended:
-                left = None if end is None else end - self._clock.now()
-                if left is not None and left <= 0:
+                remaining_s = None if end is None else end - self._clock.now()
+                if remaining_s is not None and remaining_s <= 0:
                     return
-                self._clock.wait(self._ended, left)
+                self._clock.wait(self._ended, remaining_s)
 
     def is_alive(self) -> bool:
         return super().is_alive() and not self._has_ended
 
 
-def _delay(seconds: float) -> int:
-    """``seconds`` in ns, none of them left out: whoever waits for what is left of a nanosecond would wait for ever."""
+def _ceil_ns(seconds: float) -> int:
+    """Convert ``seconds`` to ns, rounding up. A wait for a fraction of a nanosecond would otherwise never end."""
     return max(0, math.ceil(seconds * 1e9))
 
 
-class Ended(MachineError):
-    """The world has ended while a thread waited in it."""
+class SimulationEnded(MachineError):
+    """The simulation ended while a thread was waiting in it."""
 
 
 class VirtualClock:
-    """The time of a ``calendar`` of its own, in a world whose chance is from ``seed``: ``fenceline.core.clock.Clock``,
-    made in the harness's main thread.
+    """A ``fenceline.core.clock.Clock`` driven by its own ``calendar``, with randomness from ``seed``.
 
-    What a job of the calendar raises ends all machines and is raised in the main thread, at the end of what it waits
-    for: then there is time, but nothing happens in it any more.
+    Create it in the harness's main thread. If a calendar job raises an exception, all machines are dropped and the
+    exception is raised in the main thread when its current wait ends. After that, time still advances but no machine
+    runs.
     """
 
     name = "virtual"
@@ -108,30 +109,30 @@ class VirtualClock:
     def __init__(self, seed: int = 0, epoch: int = EPOCH,
                  make_poller: Callable[[VirtualClock], Poller] | None = None) -> None:
         self.seed = seed
-        self._drawn: Counter[str] = Counter()
+        self._random_calls: Counter[str] = Counter()
         self._make_poller = make_poller
         self.calendar = Calendar(epoch=epoch, seed=seed)
         self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
-        self._over_ns: int | None = None  # when it was, when the calendar was closed
-        self._ready: deque[_Turn] = deque()
+        self._end_ns: int | None = None  # the time at which the calendar was closed
+        self._ready: deque[_Waiter] = deque()
         self._local = threading.local()
-        self._main = _Turn(self, "main")
+        self._main = _Waiter(self, "main")
         self._failure: BaseException | None = None
         self._has_ended = False
-        self._turns: list[_Turn] = [self._main]
+        self._waiters: list[_Waiter] = [self._main]
         self._cpus: set[int] = set()
-        self._visit: Callable[[], None] | None = None
-        self._visited = threading.Semaphore(0)
+        self._main_thread_call: Callable[[], None] | None = None
+        self._main_thread_call_done = threading.Semaphore(0)
         self.enter(self._main)
 
-    # the clock's own
+    # The Clock interface
 
     @property
     def traffic(self) -> str:
         return f"{self.calendar.traffic:08x}"
 
     def now_ns(self) -> int:
-        return self.calendar.now if self._over_ns is None else self._over_ns
+        return self.calendar.now if self._end_ns is None else self._end_ns
 
     def now(self) -> float:
         return self.now_ns() / 1e9
@@ -140,139 +141,142 @@ class VirtualClock:
         return (self.calendar.epoch + self.now_ns()) / 1e9
 
     def sleep(self, seconds: float) -> None:
-        if seconds > 0 and self._over_ns is None:
-            self._wait(_delay(seconds))
+        if seconds > 0 and self._end_ns is None:
+            self._wait(_ceil_ns(seconds))
 
     def wait(self, changed: threading.Condition, seconds: float | None) -> bool:
-        turn: _Turn = self._local.turn
-        turn.was_notified = False
-        # notify() calls release() of what stands there, in the order of its coming
-        changed._waiters.append(turn)
+        waiter: _Waiter = self._local.turn
+        waiter.was_notified = False
+        # notify() calls release() on the entries of this queue, in order.
+        changed._waiters.append(waiter)
         changed.release()
         try:
-            self._wait(None if seconds is None else _delay(seconds))
+            self._wait(None if seconds is None else _ceil_ns(seconds))
         finally:
             changed.acquire()
-            if turn in changed._waiters:
-                changed._waiters.remove(turn)
-        return turn.was_notified
+            if waiter in changed._waiters:
+                changed._waiters.remove(waiter)
+        return waiter.was_notified
 
     def random_bytes(self, size: int, what: str) -> bytes:
-        self._drawn[what] += 1
-        return derive_bytes(str(self.seed), f"{what} {self._drawn[what]}", size)
+        self._random_calls[what] += 1
+        return derive_bytes(str(self.seed), f"{what} {self._random_calls[what]}", size)
 
     def poller(self) -> Poller:
         return self._make_poller(self)
 
     def thread(self, work: Callable[[], object], name: str) -> threading.Thread:
-        made = _Thread(self, work, name)
-        self._turns.append(made._turn)
-        made.start()
-        made._turn.is_waiting = True
-        self.make_ready(made._turn)
-        return made
+        thread = _Thread(self, work, name)
+        self._waiters.append(thread._waiter)
+        thread.start()
+        thread._waiter.is_waiting = True
+        self.make_ready(thread._waiter)
+        return thread
 
-    def stay(self, side_by_side: bool = False) -> None:
-        """Until ``end`` the calling thread, and what it starts, stay on one CPU: one of us and of all machines runs
-        at a time, and from one CPU to another the turn takes twice as long. Machines that are to run
-        ``side_by_side`` get further CPUs, where the host has some to spare; either way their interrupts wait up to
-        ``STRETCH``. From the main thread."""
+    def pin_cpus(self, side_by_side: bool = False) -> None:
+        """Pin the calling thread and its children to one CPU until ``end``. Call it from the main thread.
+
+        Only one thread or machine runs at a time, and a handover between CPUs takes twice as long. With
+        ``side_by_side``, machines also get any spare CPUs of the host, and their interrupts wait up to ``STRETCH``
+        whether or not there are any.
+        """
         self._cpus = pin_to_one_cpu()
         if side_by_side:
-            self.calendar.side_by_side(STRETCH, spare_cpus(self._cpus)[:_MORE_CPUS])
+            self.calendar.side_by_side(STRETCH, spare_cpus(self._cpus)[:_MAX_EXTRA_CPUS])
 
-    def visit(self, look: Callable[[], None]) -> None:
-        """Has ``look`` done in the main thread, now: the world stands still, and so do all other threads, until it has
-        returned. From whoever has the turn. What it raises goes on in the main thread."""
+    def visit(self, action: Callable[[], None]) -> None:
+        """Run ``action`` in the main thread now, while the simulation and all other threads are paused.
+
+        Call it from the thread that is currently scheduled. An exception from ``action`` propagates in the main thread.
+        """
         if self._local.turn is self._main:
-            look()
+            action()
             return
-        self._visit = look
+        self._main_thread_call = action
         self._main.go.put(None)
-        self._visited.acquire()
+        self._main_thread_call_done.acquire()
 
-    # turns
+    # Scheduling
 
-    def is_known(self) -> bool:
-        """Whether the calling thread is one of the clock's."""
+    def is_managed_thread(self) -> bool:
+        """Return whether this clock schedules the calling thread."""
         return getattr(self._local, "turn", None) is not None
 
-    def enter(self, turn: _Turn) -> None:
-        """The calling thread is the one of ``turn`` from now on, and has it."""
-        self._local.turn = turn
-        turn.is_waiting = False
+    def enter(self, waiter: _Waiter) -> None:
+        """Register the calling thread as the owner of ``waiter``, and as running."""
+        self._local.turn = waiter
+        waiter.is_waiting = False
         if self._has_ended:
-            raise Ended("the world has ended")
+            raise SimulationEnded("the simulation has ended")
 
     def leave(self) -> None:
-        """The calling thread ends: somebody else's turn."""
-        self._turns.remove(self._local.turn)
+        """Unregister the calling thread, which is about to exit, and schedule the next one."""
+        self._waiters.remove(self._local.turn)
         self._local.turn = None
         if not self._has_ended:
             self._next().go.put(None)
 
-    def make_ready(self, turn: _Turn) -> None:
-        """``turn`` may go on when those before it have waited."""
-        if turn.is_waiting and turn not in self._ready:
-            self._ready.append(turn)
+    def make_ready(self, waiter: _Waiter) -> None:
+        """Queue ``waiter`` to run after the threads that are already ready."""
+        if waiter.is_waiting and waiter not in self._ready:
+            self._ready.append(waiter)
 
     def end(self) -> None:
-        """The world ends, and time with it: whoever waits in it goes on with ``Ended``. From the main thread; may be
-        repeated."""
+        """End the simulation. Waiting threads get ``SimulationEnded``. Call it from the main thread. Idempotent."""
         if self._has_ended:
             return
-        self._has_ended, self._over_ns = True, self.calendar.now
+        self._has_ended, self._end_ns = True, self.calendar.now
         if self._cpus:
             os.sched_setaffinity(0, self._cpus)
         self.calendar.close()
-        for turn in self._turns:
-            if turn is not self._main:
-                turn.go.put(None)
+        for waiter in self._waiters:
+            if waiter is not self._main:
+                waiter.go.put(None)
 
     def _wait(self, delay: int | None) -> None:
-        turn: _Turn | None = getattr(self._local, "turn", None)
-        if turn is None:
-            raise MachineError(f"the thread {threading.current_thread().name} waits in a world that does not know it")
-        turn.is_waiting = True
-        turn.wait_number += 1
-        number = turn.wait_number
+        waiter: _Waiter | None = getattr(self._local, "turn", None)
+        if waiter is None:
+            raise MachineError(f"the thread {threading.current_thread().name} waits in a simulation that does not manage it")
+        waiter.is_waiting = True
+        waiter.wait_number += 1
+        number = waiter.wait_number
         if delay is not None:
-            self.calendar.after(delay, lambda: self.make_ready(turn) if number == turn.wait_number else None)
-        following = self._next()
-        if following is not turn:
-            following.go.put(None)
-            self._until_it_is(turn)
-        turn.is_waiting = False
-        turn.wait_number += 1
+            self.calendar.after(delay, lambda: self.make_ready(waiter) if number == waiter.wait_number else None)
+        next_waiter = self._next()
+        if next_waiter is not waiter:
+            next_waiter.go.put(None)
+            self._block_until_scheduled(waiter)
+        waiter.is_waiting = False
+        waiter.wait_number += 1
         if self._has_ended:
-            raise Ended("the world has ended")
-        if turn is self._main and self._failure is not None:
+            raise SimulationEnded("the simulation has ended")
+        if waiter is self._main and self._failure is not None:
             failure, self._failure = self._failure, None
             raise failure
 
-    def _until_it_is(self, turn: _Turn) -> None:
+    def _block_until_scheduled(self, waiter: _Waiter) -> None:
         try:
-            turn.go.get()
-            while turn is self._main and self._visit is not None:
-                look, self._visit = self._visit, None
+            waiter.go.get()
+            while waiter is self._main and self._main_thread_call is not None:
+                action, self._main_thread_call = self._main_thread_call, None
                 try:
-                    look()
+                    action()
                 finally:
-                    self._visited.release()
-                turn.go.get()
-        except BaseException:  # Ctrl-C, in the main thread: it goes on when whoever has the turn waits
-            if turn not in self._ready:
-                self._ready.append(turn)
-            turn.go.get()
-            turn.is_waiting = False
+                    self._main_thread_call_done.release()
+                waiter.go.get()
+        except BaseException:  # Ctrl-C in the main thread: it continues once the running thread waits
+            if waiter not in self._ready:
+                self._ready.append(waiter)
+            waiter.go.get()
+            waiter.is_waiting = False
             raise
 
-    def _next(self) -> _Turn:
-        """Whose turn it is now; lets the world go on until it is somebody's."""
+    def _next(self) -> _Waiter:
+        """Return the next ready thread, and step the calendar until there is one."""
         while not self._ready:
             try:
                 if not self.calendar.step():
-                    raise MachineError("nothing is due any more in the virtual world, and everybody waits")
+                    raise MachineError("deadlock in the simulation: all threads wait, and nothing is due any more")
             except BaseException as error:
                 self._fail(error)
         return self._ready.popleft()

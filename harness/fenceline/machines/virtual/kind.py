@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from fenceline.journal.journal import Journal
     from fenceline.machines.image.guest_image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
-    from fenceline.machines.virtual.build import VirtualKernel
+    from fenceline.machines.virtual.kernel_build import VirtualKernel
     from fenceline.model.topology import Topology
 
 
@@ -39,24 +39,24 @@ class Virtual:
         return f"{built.source} {built.recipe}" if built else ""
 
     def compile_kernel(self, progress: Callable[[str], None]) -> VirtualKernel:
-        from fenceline.machines.virtual.build import ensure_kernel
+        from fenceline.machines.virtual.kernel_build import ensure_kernel
         return ensure_kernel(progress)
 
     def compiled_kernel(self) -> VirtualKernel | None:
-        from fenceline.machines.virtual.build import find_kernel
+        from fenceline.machines.virtual.kernel_build import find_kernel
         return find_kernel()
 
     def kernel_key(self) -> str:
-        from fenceline.machines.virtual.build import recipe_key
+        from fenceline.machines.virtual.kernel_build import recipe_key
         return recipe_key()
 
     def clock(self, seed: int) -> Clock:
         from fenceline.machines.virtual.clock import VirtualClock
-        from fenceline.machines.virtual.sockets import VirtualPoller
+        from fenceline.machines.virtual.network.sockets import VirtualPoller
         return VirtualClock(seed, make_poller=VirtualPoller)
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Any:
-        from fenceline.machines.virtual.fabric import VirtualFabric
+        from fenceline.machines.virtual.network.fabric import VirtualFabric
         return VirtualFabric(clock, topology, clock.seed)
 
     def checks(self) -> Sequence[Callable[[HostInfo], Check]]:

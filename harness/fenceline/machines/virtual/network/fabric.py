@@ -1,4 +1,4 @@
-"""The fabric of a virtual world: its switches, and the harness's own hosts at them. No namespace, no root."""
+"""The simulated fabric: its switches, and the harness's hosts on them. It needs no namespace and no root."""
 
 from __future__ import annotations
 
@@ -10,31 +10,31 @@ from pathlib import Path
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
 from fenceline.machines.network.sockets import FrameFilter
-from fenceline.machines.virtual.capture import PcapFile
+from fenceline.machines.virtual.network.capture import PcapFile
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.frames import Frame
-from fenceline.machines.virtual.host import Host
-from fenceline.machines.virtual.nic import NetworkCard
-from fenceline.machines.virtual.rules import SwitchRules
-from fenceline.machines.virtual.sockets import FrameSocket, TcpSocket, UdpSocket
-from fenceline.machines.virtual.switch import Port, Switch
+from fenceline.machines.virtual.network.frames import Frame
+from fenceline.machines.virtual.network.host import Host
+from fenceline.machines.virtual.network.nic import NetworkCard
+from fenceline.machines.virtual.network.rules import SwitchRules
+from fenceline.machines.virtual.network.sockets import FrameSocket, TcpSocket, UdpSocket
+from fenceline.machines.virtual.network.switch import Port, Switch
 from fenceline.model.addressing import address, bmc_address, harness_address, mac, pdu_address, router_address
 from fenceline.model.topology_fields import LinkQuality
 from fenceline.model.topology import Topology
 
-_ASK_AGAIN = 0.1  # s between two ARP probes
-_MANY = 12  # fewer machines seldom have work at the same time
+_ARP_RETRY_S = 0.1
+_MIN_NODES_FOR_PARALLEL = 12  # fewer machines are seldom busy at the same time
 
 
 class VirtualFabric(SwitchRules):
-    """The networks of ``topology``; see ``fenceline.machines.network.protocols.Networks`` for what each method means."""
+    """The networks of ``topology``. The methods are documented in ``Networks``."""
 
-    is_of_host = False
-    namespace = ""  # none is made
+    is_on_host = False
+    namespace = ""  # it has none
 
     def __init__(self, clock: VirtualClock, topology: Topology, seed: int = 0) -> None:
         self.clock, self.topology = clock, topology
-        self.strangers = {}
+        self.external_hosts = {}
         calendar = clock.calendar
         self.switches: dict[str, Switch] = {}
         self.cards: dict[tuple[str, str], NetworkCard] = {}  # by node and network
@@ -56,21 +56,21 @@ class VirtualFabric(SwitchRules):
                                              [str(router_address(topology, network))], sticky=True)
 
     def create(self) -> None:
-        """The world begins."""
-        said = self.topology.side_by_side
-        self.clock.stay(len(self.topology.nodes) >= _MANY if said is None else said)
+        """Begin the simulation."""
+        configured = self.topology.side_by_side
+        self.clock.pin_cpus(len(self.topology.nodes) >= _MIN_NODES_FOR_PARALLEL if configured is None else configured)
 
     def close(self) -> None:
-        """The world ends: it is the last of a cluster that is taken down. May be repeated."""
+        """End the simulation. This is the last step of a cluster's teardown. Idempotent."""
         self.clock.end()
 
     def mac(self, node: str, network: str) -> str:
         return mac(self.topology, node, network)
 
-    # sockets
+    # Sockets
 
     def entered(self) -> contextlib.AbstractContextManager[None]:
-        """No thread needs to be anywhere to be in it."""
+        """Do nothing: simulated sockets work from any thread."""
         return contextlib.nullcontext()
 
     def bridge(self, network: str) -> str:
@@ -79,33 +79,33 @@ class VirtualFabric(SwitchRules):
     def tap(self, node: str, network: str) -> str:
         return f"{node}.{network}"
 
-    def _host_of(self, hosts: dict[str, Host], wanted: str) -> Host:
+    def _host_of(self, hosts: dict[str, Host], ip: str) -> Host:
         for network, settings in self.topology.networks.items():
-            if network in hosts and hosts[network].addresses and IPv4Address(wanted) in settings.subnet:
+            if network in hosts and hosts[network].addresses and IPv4Address(ip) in settings.subnet:
                 return hosts[network]
-        raise KeyError(wanted)
+        raise KeyError(ip)
 
     def tcp_socket(self) -> TcpSocket:
-        return TcpSocket(self.clock, lambda wanted: self._host_of(self.hosts, wanted))
+        return TcpSocket(self.clock, lambda ip: self._host_of(self.hosts, ip))
 
-    def udp_socket(self, own: str, port: int) -> UdpSocket:
+    def udp_socket(self, local_address: str, port: int) -> UdpSocket:
         try:
-            host = self._host_of(self.hosts, own)
+            host = self._host_of(self.hosts, local_address)
         except KeyError:
-            raise HostError(f"no network of the virtual world has the address {own}") from None
-        return UdpSocket(self.clock, host, own, port or host.new_port())
+            raise HostError(f"no simulated network has the address {local_address}") from None
+        return UdpSocket(self.clock, host, local_address, port or host.new_port())
 
-    def frames(self, network: str, wanted: FrameFilter, node: str | None = None) -> FrameSocket:
-        return FrameSocket(self.clock, self.switches[network], self.hosts[network], wanted.matches,
+    def frames(self, network: str, frame_filter: FrameFilter, node: str | None = None) -> FrameSocket:
+        return FrameSocket(self.clock, self.switches[network], self.hosts[network], frame_filter.matches,
                            None if node is None else lambda port: port is self.cards.get((node, network)))
 
-    def capture(self, network: str, path: Path, snap: int, size: int) -> PcapFile:
-        return PcapFile(self.clock.calendar, self.switches[network], path, snap, size)
+    def capture(self, network: str, path: Path, snap_length: int, size: int) -> PcapFile:
+        return PcapFile(self.clock.calendar, self.switches[network], path, snap_length, size)
 
     def router(self) -> VirtualRouter:
         return VirtualRouter(self)
 
-    # cables
+    # Cables
 
     def set_link(self, node: str, network: str, up: bool) -> None:
         self.cards[node, network].set_link(up)
@@ -114,45 +114,45 @@ class VirtualFabric(SwitchRules):
         return self.cards[node, network].is_up
 
     def answers_arp(self, node: str, network: str, within: float) -> bool:
-        own = address(self.topology, node, network)
-        heard: list[bool] = []
+        node_address = address(self.topology, node, network)
+        replies: list[bool] = []
         changed = threading.Condition()
 
         def answer(port: Port, frame: Frame) -> None:
             data = frame.data
-            if port is host and frame.ethertype == 0x0806 and data[21] == 2 and data[28:32] == own.packed:
-                heard.append(True)
+            if port is host and frame.ethertype == 0x0806 and data[21] == 2 and data[28:32] == node_address.packed:
+                replies.append(True)
         switch, host = self.switches[network], self.hosts[network]
-        # RFC 5227: a probe, from nobody
-        probe = (b"\xff" * 6 + host.mac + bytes.fromhex("0806000108000604" "0001") + host.mac + bytes(10) + own.packed)
+        # An ARP probe (RFC 5227), with the sender address 0.0.0.0.
+        probe = (b"\xff" * 6 + host.mac + bytes.fromhex("0806000108000604" "0001") + host.mac + bytes(10) + node_address.packed)
         switch.arrivals.append(answer)
         end = self.clock.now() + within
         try:
-            while not heard and (left := end - self.clock.now()) > 0:
+            while not replies and (remaining_s := end - self.clock.now()) > 0:
                 switch.send(host, Frame(probe.ljust(60, b"\0")))
                 with changed:
-                    self.clock.wait(changed, min(_ASK_AGAIN, left))
+                    self.clock.wait(changed, min(_ARP_RETRY_S, remaining_s))
         finally:
             switch.arrivals.remove(answer)
-        return bool(heard)
+        return bool(replies)
 
 
 class VirtualRouter:
-    """A host in the service networks that asks for a neighbour once; see ``fenceline.machines.network.sticky_router.StickyRouter``."""
+    """The simulated counterpart of ``StickyRouter``: a router whose ARP cache never expires."""
 
     def __init__(self, fabric: VirtualFabric) -> None:
         self._fabric = fabric
 
     def create(self) -> None:
-        """It is there."""
+        """Do nothing: the fabric has already created the router's hosts."""
 
     def tcp_socket(self) -> TcpSocket:
         fabric = self._fabric
-        return TcpSocket(fabric.clock, lambda wanted: fabric._host_of(fabric.routers, wanted))
+        return TcpSocket(fabric.clock, lambda ip: fabric._host_of(fabric.routers, ip))
 
-    def forget(self) -> None:
+    def flush_neighbours(self) -> None:
         for host in self._fabric.routers.values():
             host.forget()
 
     def close(self) -> None:
-        """Nothing is left of it."""
+        """Do nothing: the router holds no resources."""

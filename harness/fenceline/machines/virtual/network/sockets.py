@@ -1,6 +1,6 @@
-"""Sockets of a virtual world, as far as the harness uses sockets: TCP out of it, UDP into it, and frames on a wire.
+"""Simulated sockets for the harness: outgoing TCP, UDP, and raw frames.
 
-They have the names and manners of Python's own sockets. What waits, waits by the world's clock.
+They follow the interface of Python's sockets, but block in virtual time.
 """
 
 from __future__ import annotations
@@ -16,16 +16,18 @@ from collections import deque
 from collections.abc import Callable
 
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.frames import Frame
-from fenceline.machines.virtual.host import Host
-from fenceline.machines.virtual.switch import Port, Switch
-from fenceline.machines.virtual.tcp import Connection
+from fenceline.machines.virtual.network.frames import Frame
+from fenceline.machines.virtual.network.host import Host
+from fenceline.machines.virtual.network.switch import Port, Switch
+from fenceline.machines.virtual.network.tcp import Connection
 
-_WAITING = 4096  # datagrams or frames that wait for their reader; what comes then is lost
+_MAX_QUEUED = 4096  # datagrams or frames per socket; beyond this the oldest are lost
 
 
 class VirtualSocket:
-    """What is ready for somebody, and who is to be told. ``wakers`` are called with it when that may have changed."""
+    """Base class of simulated sockets. Each of ``wakers`` is called with the socket when its readiness may have
+    changed.
+    """
 
     def __init__(self, clock: VirtualClock) -> None:
         self.clock = clock
@@ -35,7 +37,7 @@ class VirtualSocket:
         self._changed = threading.Condition()
 
     def ready(self) -> int:
-        """``selectors.EVENT_READ`` and ``EVENT_WRITE``, as far as it is."""
+        """Return the mask of ``selectors.EVENT_READ`` and ``EVENT_WRITE`` for which the socket is ready."""
         raise NotImplementedError
 
     def setblocking(self, blocking: bool) -> None:
@@ -48,11 +50,11 @@ class VirtualSocket:
         return self._timeout
 
     def setsockopt(self, *option: object) -> None:
-        """Options that make a real connection quick make no difference here."""
+        """Ignore the option: tuning has no effect in the simulation."""
 
     def close(self) -> None:
         self.is_closed = True
-        self.tell()
+        self.notify_waiters()
 
     def __enter__(self) -> VirtualSocket:
         return self
@@ -60,46 +62,48 @@ class VirtualSocket:
     def __exit__(self, *error: object) -> None:
         self.close()
 
-    def tell(self) -> None:
-        """Something may have become ready."""
+    def notify_waiters(self) -> None:
+        """Wake everything that waits for the socket, because its readiness may have changed."""
         with self._changed:
             self._changed.notify_all()
         for wake in list(self.wakers):
             wake(self)
 
     def _wait(self, events: int, timeout: float | None) -> None:
-        """Waits until it is ready for one of ``events``. TimeoutError; BlockingIOError where ``timeout`` is 0."""
+        """Wait until the socket is ready for one of ``events``. Raise TimeoutError, or BlockingIOError if ``timeout``
+        is 0.
+        """
         end = None if timeout is None else self.clock.now() + timeout
         with self._changed:
             while not self.ready() & events:
-                left = None if end is None else end - self.clock.now()
-                if left is not None and left <= 0:
+                remaining_s = None if end is None else end - self.clock.now()
+                if remaining_s is not None and remaining_s <= 0:
                     raise TimeoutError("timed out") if timeout else BlockingIOError(errno.EAGAIN, "nothing there yet")
-                self.clock.wait(self._changed, left)
+                self.clock.wait(self._changed, remaining_s)
 
 
 class TcpSocket(VirtualSocket):
-    """A TCP connection that ``host`` makes."""
+    """An outgoing TCP connection. ``host_of`` returns the local host that can reach an address."""
 
     def __init__(self, clock: VirtualClock, host_of: Callable[[str], Host]) -> None:
         super().__init__(clock)
         self._host_of = host_of
         self._connection: Connection | None = None
-        self._resets = False
+        self._resets_on_close = False
 
     def ready(self) -> int:
-        one = self._connection
-        if one is None:
+        connection = self._connection
+        if connection is None:
             return 0
-        if one.error:
+        if connection.error:
             return selectors.EVENT_READ | selectors.EVENT_WRITE
-        return ((selectors.EVENT_WRITE if one.is_open else 0)
-                | (selectors.EVENT_READ if one.received or one.ended else 0))
+        return ((selectors.EVENT_WRITE if connection.is_open else 0)
+                | (selectors.EVENT_READ if connection.received or connection.ended else 0))
 
     def setsockopt(self, *option: object) -> None:
         level, name, value = option
         if (level, name) == (socket.SOL_SOCKET, socket.SO_LINGER) and isinstance(value, bytes):
-            self._resets = struct.unpack("ii", value) == (1, 0)
+            self._resets_on_close = struct.unpack("ii", value) == (1, 0)
 
     def getsockopt(self, level: int, name: int) -> int:
         return self._connection.error if self._connection and name == socket.SO_ERROR else 0
@@ -109,7 +113,7 @@ class TcpSocket(VirtualSocket):
             host = self._host_of(address[0])
         except KeyError:
             return errno.ENETUNREACH
-        self._connection = Connection(host, address[0], address[1], self.tell)
+        self._connection = Connection(host, address[0], address[1], self.notify_waiters)
         if self._timeout == 0.0:
             return errno.EINPROGRESS
         try:
@@ -142,9 +146,9 @@ class TcpSocket(VirtualSocket):
         return len(data)
 
     def makefile(self, mode: str = "rb", buffering: int = -1) -> object:
-        """As pymysql reads."""
+        """Return a buffered reader, which pymysql needs."""
         import io
-        return io.BufferedReader(_Raw(self))
+        return io.BufferedReader(_RawReader(self))
 
     def getpeername(self) -> tuple[str, int]:
         return self._connection.peer if self._connection else ("", 0)
@@ -154,12 +158,12 @@ class TcpSocket(VirtualSocket):
 
     def close(self) -> None:
         if self._connection is not None and not self.is_closed:
-            self._connection.close(self._resets)
+            self._connection.close(self._resets_on_close)
         super().close()
 
 
-class _Raw:
-    """A TcpSocket for io.BufferedReader."""
+class _RawReader:
+    """Adapts a ``TcpSocket`` for io.BufferedReader."""
 
     def __new__(cls, sock: TcpSocket) -> object:
         import io
@@ -174,17 +178,17 @@ class _Raw:
 
 
 class UdpSocket(VirtualSocket):
-    """Datagrams to ``port`` of ``address``, one of ``host``'s."""
+    """A UDP socket bound to ``port`` of ``address``, which belongs to ``host``."""
 
     def __init__(self, clock: VirtualClock, host: Host, address: str, port: int) -> None:
         super().__init__(clock)
         self._host, self._name = host, (address, port)
-        self._waiting: deque[tuple[bytes, tuple[str, int]]] = deque(maxlen=_WAITING)
-        host.listen(address, port, self._heard)
+        self._waiting: deque[tuple[bytes, tuple[str, int]]] = deque(maxlen=_MAX_QUEUED)
+        host.listen(address, port, self._on_datagram)
 
-    def _heard(self, source: str, port: int, data: bytes) -> None:
+    def _on_datagram(self, source: str, port: int, data: bytes) -> None:
         self._waiting.append((data, (source, port)))
-        self.tell()
+        self.notify_waiters()
 
     def ready(self) -> int:
         return selectors.EVENT_WRITE | (selectors.EVENT_READ if self._waiting else 0)
@@ -206,67 +210,70 @@ class UdpSocket(VirtualSocket):
 
 
 class FrameSocket(VirtualSocket):
-    """The frames that ``match``, as they pass ``switch``; with ``among``, those that come in by a port that is among
-    those meant, before any rule. What is sent leaves from ``sender``, and is not among them."""
+    """Receives the frames that pass ``switch`` and ``match``.
+
+    With ``port_filter``, it receives the frames that enter through the accepted ports, before any rule. It sends from
+    ``sender``, and does not receive its own frames.
+    """
 
     def __init__(self, clock: VirtualClock, switch: Switch, sender: Port, match: Callable[[bytes], bool],
-                 among: Callable[[Port], bool] | None = None) -> None:
+                 port_filter: Callable[[Port], bool] | None = None) -> None:
         super().__init__(clock)
-        self._switch, self._sender, self._match, self._among = switch, sender, match, among
-        self._waiting: deque[tuple[bytes, int]] = deque(maxlen=_WAITING)
-        self._taps = switch.passing if among is None else switch.taps
-        self._taps.append(self._heard)
+        self._switch, self._sender, self._match, self._port_filter = switch, sender, match, port_filter
+        self._waiting: deque[tuple[bytes, int]] = deque(maxlen=_MAX_QUEUED)
+        self._taps = switch.passing if port_filter is None else switch.taps
+        self._taps.append(self._on_frame)
 
     @property
     def mac(self) -> bytes:
         """The address that frames are sent from."""
         return self._sender.mac
 
-    def _heard(self, source: Port, frame: Frame) -> None:
-        if source is not self._sender and (self._among is None or self._among(source)) and self._match(frame.data):
+    def _on_frame(self, source: Port, frame: Frame) -> None:
+        if source is not self._sender and (self._port_filter is None or self._port_filter(source)) and self._match(frame.data):
             self._waiting.append((frame.data, self.clock.now_ns()))
-            self.tell()
+            self.notify_waiters()
 
     def ready(self) -> int:
         return selectors.EVENT_WRITE | (selectors.EVENT_READ if self._waiting else 0)
 
     def read(self) -> tuple[bytes, int] | None:
-        """The next frame and when it passed (ns); None: there is none now."""
+        """Return the next frame and its time in ns, or None if no frame is queued."""
         return self._waiting.popleft() if self._waiting else None
 
     def send(self, data: bytes) -> None:
-        """Sends a frame."""
+        """Send a frame."""
         self._switch.send(self._sender, Frame(data.ljust(60, b"\0")))
 
     def close(self) -> None:
         with contextlib.suppress(ValueError):
-            self._taps.remove(self._heard)
+            self._taps.remove(self._on_frame)
         super().close()
 
 
 class VirtualPoller:
-    """Waits for sockets of the world; see ``fenceline.core.poller.Poller``."""
+    """Waits for simulated sockets; see ``fenceline.core.poller.Poller``."""
 
     def __init__(self, clock: VirtualClock) -> None:
         self._clock = clock
         self._files: dict[VirtualSocket, tuple[int, Callable[[], None]]] = {}
-        # of those the ones that may be ready: while a service is away hundreds of its clients wait
-        self._stirred: dict[VirtualSocket, None] = {}
+        # Only the sockets that may be ready are checked, because hundreds of clients wait during an outage.
+        self._candidates: dict[VirtualSocket, None] = {}
         self._changed = threading.Condition()
         self._was_woken = False
 
     def add(self, file: VirtualSocket, callback: Callable[[], None], events: int) -> None:
         self.remove(file)
-        self._files[file], self._stirred[file] = (events, callback), None
-        file.wakers.append(self._stir)
+        self._files[file], self._candidates[file] = (events, callback), None
+        file.wakers.append(self._add_candidate)
 
     def remove(self, file: VirtualSocket) -> None:
         if self._files.pop(file, None) is not None:
-            self._stirred.pop(file, None)
-            file.wakers.remove(self._stir)
+            self._candidates.pop(file, None)
+            file.wakers.remove(self._add_candidate)
 
-    def _stir(self, file: VirtualSocket) -> None:
-        self._stirred[file] = None
+    def _add_candidate(self, file: VirtualSocket) -> None:
+        self._candidates[file] = None
         self.wake()
 
     def has(self, file: VirtualSocket, callback: Callable[[], None]) -> bool:
@@ -276,13 +283,13 @@ class VirtualPoller:
         end = None if seconds is None else self._clock.now() + seconds
         with self._changed:
             while True:
-                self._stirred = {file: None for file in self._stirred if file.ready() & self._files[file][0]}
-                ready = [(file, self._files[file][1]) for file in self._stirred]
-                left = None if end is None else end - self._clock.now()
-                if ready or self._was_woken or (left is not None and left <= 0):
+                self._candidates = {file: None for file in self._candidates if file.ready() & self._files[file][0]}
+                ready = [(file, self._files[file][1]) for file in self._candidates]
+                remaining_s = None if end is None else end - self._clock.now()
+                if ready or self._was_woken or (remaining_s is not None and remaining_s <= 0):
                     self._was_woken = False
                     return ready
-                self._clock.wait(self._changed, left)
+                self._clock.wait(self._changed, remaining_s)
 
     def wake(self) -> None:
         with self._changed:

@@ -1,7 +1,7 @@
-"""The switch of a virtual network: who is plugged in, how long a frame takes, and what becomes of it on its way.
+"""The switch of a simulated network: its ports, frame timing and fault rules.
 
-Every fault of packets is a ``Rule``: which frames, from whom to whom, and what happens to them. All chance is from the
-world's seed, by rule: a rule that is added leaves the chance of the others as it was.
+Every packet fault is a ``Rule`` that selects frames and says what happens to them. Each rule has its own random stream,
+derived from the simulation's seed, so adding a rule does not change what the others do.
 """
 
 from __future__ import annotations
@@ -11,39 +11,45 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.frames import Frame
+from fenceline.machines.virtual.network.frames import Frame
 
-LATENCY = 100_000  # ns from port to port at the least: see ``fenceline.model.topology_fields.LinkQuality``
+LATENCY = 100_000  # the minimum from port to port, in ns: see ``fenceline.model.shape.Line``
 NS_PER_BYTE = 8  # 1 Gbit/s
-#: Called with a frame and the port that it came in by, before any rule.
+#: Called with a port and a frame that passes it.
 Tap = Callable[["Port", Frame], None]
 
 
 class Port:
-    """Something with a cable to a switch. ``is_up`` is False while the cable is pulled."""
+    """A device with a cable to a switch. ``is_up`` is False while the cable is cut."""
 
     mac: bytes
 
     def __init__(self, name: str) -> None:
         self.name, self.is_up = name, True
         self.busy_until = 0  # ns: its cable carries one frame at a time
-        self.last_arrival = 0  # ns, of what it sent: no frame overtakes the one before it
+        self.last_arrival = 0  # ns, of the last frame that it sent: frames do not overtake each other
 
     def deliver(self, frame: Frame) -> None:
-        """A frame arrives."""
+        """Receive a frame."""
         raise NotImplementedError
 
 
 @dataclass(eq=False)
 class Rule:
-    """What happens to frames that ``match``, from one of the MAC addresses ``sources`` to one of ``targets``, or any.
+    """A fault for frames that ``match`` and go from one of the MAC addresses ``sources`` to one of ``targets``.
 
-    ``loss``, ``duplicate``, ``corrupt`` and ``reorder`` are probabilities; times are ns: ``delay`` with up to
-    ``jitter`` more or less of it; a frame that is reordered takes no delay. ``bursts`` is Gilbert's model of a line:
-    the probabilities, a frame, that it goes bad, and that a bad one, which loses all, is good again. What comes within
-    a ``period`` is delivered at its end. ``rate`` is bytes a second, of which ``burst`` bytes pass at once; what would
-    wait for longer than ``queue`` is dropped. ``holds`` keeps everything until ``Switch.release``. With ``at_entry`` it
-    is asked once a frame, whoever that is for, and can lose it only.
+    A selector that is None accepts all frames. Times are in ns. ``loss``, ``duplicate``, ``corrupt`` and ``reorder``
+    are probabilities; a reordered frame skips the delay.
+
+    Attributes:
+        delay: The delay of each frame, plus or minus up to ``jitter``.
+        bursts: Gilbert's loss model: the probabilities per frame that the line turns bad and loses everything, and that
+            it recovers.
+        period: Frames are held until the end of the current period of this length.
+        rate: A limit in bytes per second. Up to ``burst`` bytes pass at once.
+        queue: A frame that would wait longer than this for the rate limit is dropped.
+        at_entry: Whether the rule is applied once per frame, whatever its destination. It can then only drop the frame.
+        holds: Whether all frames are kept until ``Switch.release``.
     """
 
     name: str
@@ -63,7 +69,7 @@ class Rule:
     queue: int = 1_000_000_000
     at_entry: bool = False
     holds: bool = False
-    hits: int = 0  # frames that it concerned
+    hits: int = 0  # frames that matched
     lost: int = 0
     held: list[tuple[Port, Frame]] = field(default_factory=list, repr=False)
     chance: random.Random = field(default_factory=random.Random, repr=False)
@@ -71,16 +77,16 @@ class Rule:
     _is_bad: bool = False
 
     def concerns(self, source: Port, target: Port, frame: Frame) -> bool:
-        """Whether it has a say in ``frame`` on its way from ``source`` to ``target``."""
-        return (self.targets is None or target.mac in self.targets) and self.is_meant(source, frame)
+        """Return whether the rule applies to ``frame`` on its way from ``source`` to ``target``."""
+        return (self.targets is None or target.mac in self.targets) and self.matches_source(source, frame)
 
-    def is_meant(self, source: Port, frame: Frame) -> bool:
-        """Whether it has a say in ``frame`` of ``source``, whoever it is for."""
+    def matches_source(self, source: Port, frame: Frame) -> bool:
+        """Return whether the rule applies to ``frame`` from ``source``, whatever its destination."""
         return ((self.sources is None or source.mac in self.sources)
                 and (self.match is None or self.match(frame)))
 
-    def loses(self) -> bool:
-        """Whether a frame that it concerns is lost, by chance."""
+    def roll_loss(self) -> bool:
+        """Decide at random whether a matching frame is lost, and count the loss."""
         is_lost = bool(self.loss) and self.chance.random() < self.loss
         if self.bursts:
             is_lost = is_lost or self._is_bad
@@ -91,13 +97,13 @@ class Rule:
         return is_lost
 
     def apply(self, target: Port, frame: Frame, now: int) -> list[tuple[int, Frame]]:
-        """What comes out, and how many ns later."""
+        """Return the resulting frames, each as (extra delay in ns, frame)."""
         self.hits += 1
         if self.holds:
             self.held.append((target, frame))
             return []
         chance = self.chance.random
-        if self.loses():
+        if self.roll_loss():
             return []
         if self.corrupt and chance() < self.corrupt:
             frame = frame.corrupted(self.chance.getrandbits(24))
@@ -115,15 +121,18 @@ class Rule:
                 return []
             self._free_at = begin + len(frame.data) * 1_000_000_000 // self.rate
             delay += max(0, self._free_at - now)
-        out = [(delay, frame)]
+        outputs = [(delay, frame)]
         if self.duplicate and chance() < self.duplicate:
-            out.append((delay, frame))
-        return out
+            outputs.append((delay, frame))
+        return outputs
 
 
 class Switch:
-    """A learning switch. Every frame takes ``ns_per_byte`` on its port's cable, then ``latency`` (ns), and up to
-    ``jitter`` (ns) more, as the seed will have it; a port's frames keep their order."""
+    """A learning switch.
+
+    A frame takes ``ns_per_byte`` on the sender's cable, then ``latency`` ns plus a seeded random part of ``jitter`` ns.
+    The frames of one port keep their order.
+    """
 
     def __init__(self, calendar: Calendar, name: str, seed: int = 0, jitter: int = 0, latency: int = LATENCY,
                  ns_per_byte: float = NS_PER_BYTE) -> None:
@@ -133,65 +142,65 @@ class Switch:
         self.ports: list[Port] = []
         self.rules: list[Rule] = []
         self.taps: list[Tap] = []
-        self.passing: list[Tap] = []  # likewise once the rules at the entry let a frame pass
-        self.arrivals: list[Tap] = []  # likewise with the port that a frame goes out by, after all rules
+        self.passing: list[Tap] = []  # called for frames that passed the entry rules
+        self.arrivals: list[Tap] = []  # called with the outgoing port, after all rules
         self._calendar, self._seed = calendar, seed
-        self._where: dict[bytes, Port] = {}
+        self._port_by_mac: dict[bytes, Port] = {}
 
     def plug_in(self, port: Port) -> None:
-        """Connects ``port``."""
+        """Connect ``port``."""
         self.ports.append(port)
 
-    def pull_out(self, port: Port) -> None:
-        """Disconnects ``port``."""
+    def unplug(self, port: Port) -> None:
+        """Disconnect ``port``."""
         self.ports.remove(port)
-        self._where = {mac: where for mac, where in self._where.items() if where is not port}
+        self._port_by_mac = {mac: known_port for mac, known_port in self._port_by_mac.items() if known_port is not port}
 
     def add(self, rule: Rule) -> None:
-        """Lets ``rule`` have a say from now on, after those that are there; one of its name is replaced."""
+        """Append ``rule`` to the active rules, replacing any rule with the same name."""
         self.remove(rule.name)
         rule.chance.seed(f"{self._seed} {self.name} {rule.name}")
         self.rules.append(rule)
 
     def remove(self, name: str) -> None:
-        """Takes the rule ``name`` away, if it is there. What it holds is lost: ``release`` it before."""
+        """Remove the rule ``name`` if it exists. Frames that it holds are lost unless ``release`` is called first."""
         self.rules = [rule for rule in self.rules if rule.name != name]
 
     def release(self, rule: Rule) -> None:
-        """Delivers now what ``rule`` holds, in the order of its coming; the rule goes on."""
+        """Deliver the frames that ``rule`` holds, in their original order. The rule stays active."""
         held, rule.held = rule.held, []
         for target, frame in held:
             self._calendar.after(0, lambda target=target, frame=frame: self._deliver(target, frame))
 
     def send(self, source: Port, frame: Frame) -> None:
-        """Takes a frame in at ``source``; it arrives later wherever it belongs."""
+        """Accept a frame from ``source``, and schedule its delivery."""
         if not source.is_up:
             return
         self.frames += 1
         for tap in self.taps:
             tap(source, frame)
         calendar, now = self._calendar, self._calendar.now
-        if not self._enters(source, frame):
+        if not self._passes_entry_rules(source, frame):
             return
         for tap in self.passing:
             tap(source, frame)
-        self._where[frame.source] = source
-        where = None if frame.is_to_group else self._where.get(frame.target)
-        targets = [port for port in self.ports if port is not source] if where is None else [where]
+        self._port_by_mac[frame.source] = source
+        known_port = None if frame.is_multicast else self._port_by_mac.get(frame.target)
+        targets = [port for port in self.ports if port is not source] if known_port is None else [known_port]
         source.busy_until = max(now, source.busy_until) + round(len(frame.data) * self.ns_per_byte)
-        arrives = source.last_arrival = max(
+        arrival_ns = source.last_arrival = max(
             source.last_arrival, source.busy_until + self.latency + int(self._chance() * self.jitter))
         for target in targets:
             if target is source:
                 continue
-            for delay, sent in self._ruled(source, target, frame, now):
-                calendar.at(arrives + delay, lambda target=target, sent=sent: self._deliver(target, sent))
+            for delay, sent in self._apply_rules(source, target, frame, now):
+                calendar.at(arrival_ns + delay, lambda target=target, sent=sent: self._deliver(target, sent))
 
-    def _enters(self, source: Port, frame: Frame) -> bool:
+    def _passes_entry_rules(self, source: Port, frame: Frame) -> bool:
         for rule in self.rules:
-            if rule.at_entry and rule.is_meant(source, frame):
+            if rule.at_entry and rule.matches_source(source, frame):
                 rule.hits += 1
-                if rule.loses():
+                if rule.roll_loss():
                     return False
         return True
 
@@ -200,9 +209,9 @@ class Switch:
             tap(target, frame)
         target.deliver(frame)
 
-    def _ruled(self, source: Port, target: Port, frame: Frame, now: int) -> list[tuple[int, Frame]]:
-        out = [(0, frame)]
+    def _apply_rules(self, source: Port, target: Port, frame: Frame, now: int) -> list[tuple[int, Frame]]:
+        outputs = [(0, frame)]
         for rule in self.rules:
-            if out and not rule.at_entry and rule.concerns(source, target, frame):
-                out = [(before + delay, sent) for before, one in out for delay, sent in rule.apply(target, one, now)]
-        return out
+            if outputs and not rule.at_entry and rule.concerns(source, target, frame):
+                outputs = [(before + delay, sent) for before, pending_frame in outputs for delay, sent in rule.apply(target, pending_frame, now)]
+        return outputs

@@ -1,10 +1,10 @@
-"""The vhost-user protocol: how a User-Mode Linux kernel (``virtio_uml.device=SOCKET:ID``) finds a device of the world.
+"""The vhost-user protocol, which connects a User-Mode Linux kernel (``virtio_uml.device=SOCKET:ID``) to a device.
 
-A device serves a socket. The kernel connects when it boots, hands its memory over, and from then on says in messages
-that a ring has news ("kick"); we answer when we have taken it, and so a kick is part of the kernel's own turn. Nothing
-is done in that turn: what a device does becomes a job of the calendar, a latency later, and the interrupt that tells
-of it ("call") is sent in the calendar's turn. Described in QEMU's docs/interop/vhost-user.rst; rings in the virtio
-specification 1.2, 2.7 "Split Virtqueues".
+A device listens on a socket. The kernel connects at boot, shares its memory, and then sends a "kick" message whenever a
+ring has new requests. The device acknowledges the kick within the kernel's turn, but only schedules the work as a
+calendar job, one latency later. That job sends the interrupt (a "call").
+
+See QEMU's docs/interop/vhost-user.rst, and the virtio specification 1.2, 2.7 "Split Virtqueues".
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from pathlib import Path
 from typing import ClassVar
 
 from fenceline.core.errors import MachineError
-from fenceline.machines.virtual.calendar import NOBODY, Calendar
+from fenceline.machines.virtual.calendar import NO_MACHINE, Calendar
 
-# VhostUserRequest, as far as drivers/virtio/uml sends them
+# The values of VhostUserRequest that drivers/virtio/uml sends
 (_GET_FEATURES, _SET_FEATURES, _SET_OWNER, _RESET_OWNER, _SET_MEM_TABLE) = range(1, 6)
 (_SET_VRING_NUM, _SET_VRING_ADDR, _SET_VRING_BASE, _GET_VRING_BASE) = range(8, 12)
 _SET_VRING_KICK, _SET_VRING_CALL, _SET_VRING_ERR, _GET_PROTOCOL_FEATURES, _SET_PROTOCOL_FEATURES = range(12, 17)
@@ -33,50 +33,49 @@ _CONFIG_CHANGED, _VRING_CALL = 2, 4
 _HEADER = struct.Struct("<III")  # request, flags, size of what follows
 _VERSION, _IS_REPLY, _NEEDS_REPLY = 1, 4, 8
 _VERSION_1, _PROTOCOL = 1 << 32, 1 << 30  # VIRTIO_F_VERSION_1, VHOST_USER_F_PROTOCOL_FEATURES
-#: REPLY_ACK, BACKEND_REQ, CONFIG, INBAND_NOTIFICATIONS: without these there is no time-travel.
+#: REPLY_ACK, BACKEND_REQ, CONFIG and INBAND_NOTIFICATIONS, all of which time-travel requires.
 _PROTOCOL_FEATURES = 1 << 3 | 1 << 5 | 1 << 9 | 1 << 14
 _DESCRIPTOR = struct.Struct("<QIHH")  # address, length, flags, next
 _NEXT, _WRITABLE, _INDIRECT = 1, 2, 4
 _NO_INTERRUPT = 1
-_ANSWERS_WITHIN = struct.pack("ll", 1, 0)  # struct timeval: 1 s
-_SILENT = frozenset((_SET_OWNER, _RESET_OWNER, _SET_VRING_KICK, _SET_VRING_CALL, _SET_VRING_ERR, _SET_CONFIG))
+_REPLY_TIMEOUT = struct.pack("ll", 1, 0)  # struct timeval: 1 s
+_IGNORED_REQUESTS = frozenset((_SET_OWNER, _RESET_OWNER, _SET_VRING_KICK, _SET_VRING_CALL, _SET_VRING_ERR, _SET_CONFIG))
 
-#: A buffer of a chain: where in the memory, how many bytes, whether it is ours to write to.
+#: One buffer of a descriptor chain: (offset in the memory, length, whether the device may write to it).
 Buffer = tuple[int, int, int]
 
 
 @dataclass
 class Ring:
-    """One virtqueue: where its parts are in the guest's memory, and how far we are."""
+    """One virtqueue: the offsets of its parts in the guest's memory, and the device's position in it."""
 
     size: int = 0
     descriptors: int = 0
     available: int = 0
     used: int = 0
-    taken: int = 0  # of available ones, modulo 2**16
+    taken: int = 0  # the index into the available ring, modulo 2**16
     given: int = 0
     enabled: bool = False
-    called_after: int | None = None  # so many turns of its machine
+    called_after: int | None = None  # the machine's run count at the last interrupt
 
 
 class Device:
     """A device at the socket ``path``, plugged into at most one machine at a time.
 
-    A subclass says which ``features`` it offers, how many ``rings`` it has, what its ``config`` space holds, and what
-    happens when the guest ``kicked`` a ring. ``unplugged`` is called when the machine is gone, powered off or reset.
+    A subclass sets ``features`` and ``ring_count``, and implements ``config``, ``kicked`` and ``unplugged``.
     """
 
     virtio_id: ClassVar[int]  # virtio specification, 5 "Device Types"
-    rings_wanted: ClassVar[int] = 1
+    ring_count: ClassVar[int] = 1
     features: int = 0
 
     def __init__(self, calendar: Calendar, name: str, path: Path) -> None:
         self.calendar, self.name, self.path = calendar, name, path
         self.rings: list[Ring] = []
         self.memory: mmap.mmap | None = None
-        self.machine = NOBODY  # the number of the machine that it is plugged into
-        self.plugged = 0  # times that a machine was: a job of an earlier one has nothing to do any more
-        self._offset = 0  # from an address of the guest to one in ``memory``
+        self.machine = NO_MACHINE  # the number of the machine that it is plugged into
+        self.generation = 0  # changes on each connect and disconnect, which cancels older jobs
+        self._offset = 0  # added to a guest address, it gives an offset in ``memory``
         self._connection: socket.socket | None = None
         self._backend: socket.socket | None = None
         self._is_set_up = False
@@ -86,37 +85,37 @@ class Device:
         self._listener.listen(1)
         calendar.watch(self._listener, self._accept)
 
-    # what a subclass says
+    # Hooks for subclasses
 
     def config(self) -> bytes:
-        """The device's configuration space."""
+        """Return the device's configuration space."""
         return b""
 
     def kicked(self, ring: int) -> None:
-        """The guest says that ``ring`` has news. In the guest's turn: time stands still."""
+        """Handle new requests in ``ring``. This runs during the guest's turn, while time does not advance."""
         raise NotImplementedError
 
     def unplugged(self) -> None:
-        """The machine is gone, with all that was in its rings."""
+        """Reset the device's state after its machine was powered off or reset."""
 
-    # what a subclass does
+    # Helpers for subclasses
 
     def is_ready(self, ring: int) -> bool:
-        """Whether a guest's driver has taken ``ring`` into use."""
+        """Return whether the guest's driver has enabled ``ring``."""
         return self.memory is not None and self.rings[ring].enabled
 
     def take(self, ring: Ring) -> tuple[int, list[Buffer]] | None:
-        """The next chain that the guest made available: its head, its buffers; None: there is none."""
+        """Return the head and the buffers of the next available descriptor chain, or None."""
         memory = self.memory
-        at = ring.available
-        if int.from_bytes(memory[at + 2:at + 4], "little") == ring.taken:
+        position = ring.available
+        if int.from_bytes(memory[position + 2:position + 4], "little") == ring.taken:
             return None
-        at += 4 + 2 * (ring.taken % ring.size)
-        head = number = int.from_bytes(memory[at:at + 2], "little")
+        position += 4 + 2 * (ring.taken % ring.size)
+        head = number = int.from_bytes(memory[position:position + 2], "little")
         ring.taken = (ring.taken + 1) & 0xFFFF
         table, chain = ring.descriptors, []
         while True:
-            address, length, flags, following = _DESCRIPTOR.unpack_from(memory, table + 16 * number)
+            address, length, flags, next_number = _DESCRIPTOR.unpack_from(memory, table + 16 * number)
             if flags & _INDIRECT:
                 table, number = address + self._offset, 0
                 continue
@@ -124,68 +123,70 @@ class Device:
             if not flags & _NEXT:
                 return head, chain
             if len(chain) > 0x10000:
-                raise MachineError(f"the guest at {self.name} made a ring of descriptors without an end")
-            number = following
+                raise MachineError(f"the guest at {self.name} made a descriptor chain without an end")
+            number = next_number
 
     def give(self, ring: Ring, head: int, length: int) -> None:
-        """The chain ``head`` is the guest's again; ``length`` bytes were written to it."""
+        """Return the chain ``head`` to the guest, with ``length`` bytes written to it."""
         struct.pack_into("<II", self.memory, ring.used + 4 + 8 * (ring.given % ring.size), head, length)
         ring.given = (ring.given + 1) & 0xFFFF
         struct.pack_into("<H", self.memory, ring.used + 2, ring.given)
 
     def call(self, number: int) -> None:
-        """Interrupts the guest for ring ``number``, unless it does not want that, or has not run since the last time.
-        Only in the calendar's turn."""
+        """Interrupt the guest for the ring ``number``. Call it only from a calendar job.
+
+        Nothing is sent if the guest has suppressed interrupts, or has not run since the last one.
+        """
         if self.memory is None:
             return
         ring = self.rings[number]
         if self.memory[ring.available] & _NO_INTERRUPT:
             return
-        if (place := self.calendar.machines.get(self.machine)) is not None:
-            if ring.called_after == place.runs:
+        if (client := self.calendar.machines.get(self.machine)) is not None:
+            if ring.called_after == client.runs:
                 return
-            ring.called_after = place.runs
-        self._ask(_VRING_CALL, struct.pack("<II", number, 0))
+            ring.called_after = client.runs
+        self._notify_kernel(_VRING_CALL, struct.pack("<II", number, 0))
 
     def config_changed(self) -> None:
-        """Tells the guest that ``config`` changed. Only in the calendar's turn."""
-        self._ask(_CONFIG_CHANGED, b"")
+        """Notify the guest that ``config`` changed. Call it only from a calendar job."""
+        self._notify_kernel(_CONFIG_CHANGED, b"")
 
     def after(self, delay: int, job: Callable[[], None]) -> None:
-        """Has ``job`` done in ``delay`` ns, unless the machine is gone by then."""
-        plugged = self.plugged
+        """Schedule ``job`` in ``delay`` ns. It is skipped if the machine has been unplugged by then."""
+        generation = self.generation
 
         def do() -> None:
-            if plugged == self.plugged and self.memory is not None:
+            if generation == self.generation and self.memory is not None:
                 job()
         self.calendar.after(delay, do)
 
     def gather(self, chain: list[Buffer]) -> bytes:
-        """What the guest wrote into ``chain``."""
+        """Return the data that the guest wrote into ``chain``."""
         memory = self.memory
-        return b"".join([memory[at:at + length] for at, length, writable in chain if not writable])
+        return b"".join([memory[position:position + length] for position, length, writable in chain if not writable])
 
     def scatter(self, chain: list[Buffer], data: bytes) -> int:
-        """Writes as much of ``data`` as ``chain`` has room for; returns how many bytes that were."""
-        done = 0
-        for at, length, _ in chain:
-            part = data[done:done + length]
-            self.memory[at:at + len(part)] = part
-            done += len(part)
-            if done == len(data):
+        """Write as much of ``data`` as fits into ``chain``, and return the number of bytes written."""
+        written = 0
+        for position, length, _ in chain:
+            part = data[written:written + length]
+            self.memory[position:position + len(part)] = part
+            written += len(part)
+            if written == len(data):
                 break
-        return done
+        return written
 
-    # from plugging in to pulling out
+    # Connection handling
 
     def plug_into(self, number: int) -> None:
-        """It is a device of the machine with this number, and heard in its turns."""
+        """Assign the device to the machine ``number``, so that it is served during that machine's turns."""
         self.machine = number
         self.calendar.unwatch(self._listener)
         self.calendar.watch(self._listener, self._accept, number)
 
     def unplug(self) -> None:
-        """The machine's power is gone. May be repeated."""
+        """Disconnect from a machine that has lost power. Idempotent."""
         if self._connection is None:
             return
         self.calendar.unwatch(self._connection)
@@ -198,11 +199,11 @@ class Device:
             os.close(fd)
         self._connection = self._backend = self.memory = None
         self._rest, self._descriptors = b"", []
-        self.plugged += 1
+        self.generation += 1
         self.unplugged()
 
     def close(self) -> None:
-        """Ends the device. May be repeated."""
+        """Disconnect, and remove the device's socket. Idempotent."""
         self.unplug()
         if self._listener.fileno() < 0:
             return
@@ -213,22 +214,23 @@ class Device:
     def _accept(self) -> None:
         connection, _ = self._listener.accept()
         self.unplug()
-        self.plugged += 1
+        self.generation += 1
         self._is_set_up = False
-        self.rings = [Ring() for _ in range(self.rings_wanted)]
+        self.rings = [Ring() for _ in range(self.ring_count)]
         self._connection = connection
         self.calendar.watch(connection, self._readable, self.machine)
 
     def _readable(self) -> None:
         try:
-            if self._is_set_up:  # no descriptors come any more, and a look for them takes its time
+            if self._is_set_up:  # no more descriptors will come, and checking for them is slow
                 data = self._connection.recv(65536)
             else:
                 data, descriptors, _, _ = socket.recv_fds(self._connection, 65536, 16)
                 self._descriptors += descriptors
         except ConnectionError:
             data = b""
-        if not data:  # its kernel has ended. When that is heard is the host's chance: its machine unplugs it
+        # the kernel has exited. The host's timing decides when this is seen, so the machine does the unplugging
+        if not data:
             self.calendar.unwatch(self._connection)
             return
         data = self._rest + data
@@ -240,32 +242,32 @@ class Device:
             if request == _VRING_KICK:
                 self._is_set_up = True
                 self.kicked(int.from_bytes(payload[:4], "little"))
-                answer = None
+                reply = None
             else:
-                answer = self._configure(request, payload)
-            if answer is None and flags & _NEEDS_REPLY:
-                answer = bytes(8)
-            if answer is not None:
-                self._reply(request, answer)
+                reply = self._configure(request, payload)
+            if reply is None and flags & _NEEDS_REPLY:
+                reply = bytes(8)
+            if reply is not None:
+                self._reply(request, reply)
         self._rest = data
 
     def _reply(self, request: int, payload: bytes) -> None:
-        with contextlib.suppress(ConnectionError):  # it just ended; the end of its connection is heard next
+        with contextlib.suppress(ConnectionError):  # it has just exited; the next read sees the closed connection
             self._connection.sendall(_HEADER.pack(request, _VERSION | _IS_REPLY, len(payload)) + payload)
 
     def _configure(self, request: int, payload: bytes) -> bytes | None:
-        """Takes one message of the set-up; returns the answer that it has of its own."""
+        """Handle one set-up message, and return its reply payload if it has one."""
         if request == _GET_FEATURES:
             return struct.pack("<Q", self.features | _VERSION_1 | _PROTOCOL)
         if request == _GET_PROTOCOL_FEATURES:
             return struct.pack("<Q", _PROTOCOL_FEATURES)
         if request == _GET_QUEUE_NUM:
-            return struct.pack("<Q", self.rings_wanted)
+            return struct.pack("<Q", self.ring_count)
         if request == _GET_CONFIG:
             offset, size, _ = struct.unpack_from("<III", payload)
             return payload[:12] + self.config().ljust(offset + size, b"\0")[offset:offset + size]
         if request == _SET_MEM_TABLE:
-            self._take_memory(payload)
+            self._map_memory(payload)
         elif request in (_SET_VRING_NUM, _SET_VRING_BASE, _SET_VRING_ENABLE):
             number, value = struct.unpack("<II", payload)
             ring = self.rings[number]
@@ -281,10 +283,10 @@ class Device:
             ring.descriptors, ring.used, ring.available = descriptors + offset, used + offset, available + offset
         elif request == _SET_BACKEND_REQ_FD:
             self._backend = socket.socket(fileno=self._descriptors.pop(0))
-            # not Python's own timeout, which is one more system call for each interrupt
+            # Python's own timeout would cost one more system call per interrupt.
             self._backend.setblocking(True)
-            self._backend.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _ANSWERS_WITHIN)
-        elif request in _SILENT:  # eventfds: kicks and calls are messages
+            self._backend.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _REPLY_TIMEOUT)
+        elif request in _IGNORED_REQUESTS:  # their eventfds are unused: kicks and calls are messages
             while self._descriptors:
                 os.close(self._descriptors.pop())
         elif request not in (_SET_FEATURES, _SET_PROTOCOL_FEATURES):
@@ -292,7 +294,7 @@ class Device:
                                f"{request}")
         return None
 
-    def _take_memory(self, payload: bytes) -> None:
+    def _map_memory(self, payload: bytes) -> None:
         count = int.from_bytes(payload[:4], "little")
         if count != 1 or not self._descriptors:
             raise MachineError(f"the guest at {self.name} has memory in {count} parts, not in one; give it less")
@@ -304,24 +306,24 @@ class Device:
             os.close(fd)
         self._offset = offset - guest
 
-    def _ask(self, request: int, payload: bytes) -> None:
-        """Sends the kernel a message of ours, and waits until it has taken it."""
+    def _notify_kernel(self, request: int, payload: bytes) -> None:
+        """Send the kernel a backend request, and wait for its acknowledgement."""
         if self._backend is not None:
             message = _HEADER.pack(request, _VERSION | _NEEDS_REPLY, len(payload)) + payload
-            self.calendar.meet(self.machine, lambda: self._tell(message))
+            self.calendar.send_interrupt(self.machine, lambda: self._send_and_wait(message))
 
-    def _tell(self, message: bytes) -> None:
+    def _send_and_wait(self, message: bytes) -> None:
         if self._backend is None:  # unplugged while it waited for the machine's turn
             return
         try:
             self._backend.sendall(message)
         except ConnectionError:
-            return  # it just ended; the end of its connection is heard next
-        if not self._was_taken():
-            self.calendar.serve(self._was_taken, f"the guest at {self.name}", self.machine)
+            return  # it has just exited; the next read sees the closed connection
+        if not self._was_acknowledged():
+            self.calendar.serve(self._was_acknowledged, f"the guest at {self.name}", self.machine)
 
-    def _was_taken(self) -> bool:
-        """Whether the kernel has answered, within ``_ANSWERS_WITHIN``; or never will."""
+    def _was_acknowledged(self) -> bool:
+        """Return whether the kernel acknowledged within ``_REPLY_TIMEOUT``, or has disconnected."""
         try:
             if self._backend is not None:
                 self._backend.recv(4096)

@@ -1,4 +1,4 @@
-"""The host's CPUs on which machines run side by side. Which one has which machine is no part of a world's course."""
+"""Distributes machines over host CPUs to run in parallel. The assignment does not affect the trace."""
 
 from __future__ import annotations
 
@@ -10,48 +10,47 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
-from fenceline.machines.virtual.place import Job, Place
+from fenceline.machines.virtual.time_travel import Job, TimeTravelClient
 
 
-class Cpus:
-    """The CPU of whoever calls, and a thread on each of the CPUs ``more``.
+class CpuPool:
+    """The caller's CPU, plus one worker thread on each of ``extra_cpus``.
 
-    A machine stays on one, with the thread that serves it: from one CPU to another each of its messages would take
-    twice as long. (To move it to whichever is free cost as much as it saved.)
+    A machine stays on one CPU with the thread that serves it, because a message between CPUs takes twice as long.
+    Moving machines to idle CPUs costs as much as it saves.
     """
 
-    def __init__(self, more: Sequence[int] = ()) -> None:
-        self._workers = [_Worker(cpu) for cpu in more]
+    def __init__(self, extra_cpus: Sequence[int] = ()) -> None:
+        self._workers = [_Worker(cpu) for cpu in extra_cpus]
 
     @contextlib.contextmanager
-    def of(self, number: int) -> Iterator[None]:
-        """What the calling thread starts meanwhile keeps to the CPU of the machine with this number."""
-        ours = os.sched_getaffinity(0)
+    def pinned_for(self, number: int) -> Iterator[None]:
+        """Pin the processes that the calling thread starts in the block to the CPU of the machine ``number``."""
+        affinity = os.sched_getaffinity(0)
         if (worker := self._worker_of(number)) is not None:
             os.sched_setaffinity(0, {worker.cpu})
         try:
             yield
         finally:
-            os.sched_setaffinity(0, ours)
+            os.sched_setaffinity(0, affinity)
 
-    def share(self, machines: Sequence[Place], run: Callable[[Sequence[Place]], None]) -> None:
-        """Has ``run`` called on each CPU with those of ``machines`` that are there; returns when all are done, and
-        raises what one of them raised."""
+    def distribute(self, machines: Sequence[TimeTravelClient], run: Callable[[Sequence[TimeTravelClient]], None]) -> None:
+        """Call ``run`` on each CPU with its share of ``machines``. Wait for all calls, and re-raise their errors."""
         if not self._workers:
             run(machines)
             return
-        shares: dict[_Worker | None, list[Place]] = defaultdict(list)
+        shares: dict[_Worker | None, list[TimeTravelClient]] = defaultdict(list)
         for machine in machines:
             shares[self._worker_of(machine.number)].append(machine)
-        own = shares.pop(None, ())
-        with contextlib.ExitStack() as others:
+        local_machines = shares.pop(None, ())
+        with contextlib.ExitStack() as pending:
             for worker, share in shares.items():
-                others.callback(worker.finish)
+                pending.callback(worker.finish)
                 worker.begin(partial(run, share))
-            run(own)
+            run(local_machines)
 
     def close(self) -> None:
-        """Ends the threads. May be repeated."""
+        """Stop the threads. Idempotent."""
         while self._workers:
             self._workers.pop().close()
 
@@ -61,7 +60,7 @@ class Cpus:
 
 
 class _Worker:
-    """A thread that does one piece of work at a time on ``cpu``, while whoever gave it does his own."""
+    """A thread that runs one job at a time on ``cpu``, in parallel with its caller."""
 
     def __init__(self, cpu: int) -> None:
         self.cpu = cpu
@@ -72,15 +71,15 @@ class _Worker:
         self._thread.start()
 
     def begin(self, work: Job) -> None:
-        """Has ``work`` done; ``finish`` waits for that."""
+        """Start ``work``. ``finish`` waits for it."""
         self._busy.acquire()
         self._work.put(work)
 
     def finish(self) -> None:
-        """Waits until it has nothing to do, and raises what its work has raised."""
+        """Wait until the worker is idle, and re-raise the error of its job, if any."""
         try:
             self._wait()
-        except BaseException:  # Ctrl-C: nothing is taken down under a machine's turn
+        except BaseException:  # Ctrl-C: teardown must not begin during a machine's turn
             self._wait()
             raise
         failure, self._failure = self._failure, None

@@ -1,4 +1,4 @@
-"""A virtio console (virtio specification 1.2, 5.3): a line into a guest, /dev/hvcN, exact in time both ways."""
+"""A virtio console (virtio specification 1.2, 5.3): /dev/hvcN in the guest, with exact timing in both directions."""
 
 from __future__ import annotations
 
@@ -7,28 +7,28 @@ from pathlib import Path
 from typing import ClassVar
 
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.vhost import Device
+from fenceline.machines.virtual.devices.vhost import Device
 
 _RECEIVE, _SEND = 0, 1
 _LATENCY = 10_000  # ns either way
 
 
 class Console(Device):
-    """Calls ``heard`` with what the guest writes, in the calendar's turn."""
+    """Calls ``on_output``, between turns, with the data that the guest writes."""
 
     virtio_id: ClassVar[int] = 3
-    rings_wanted: ClassVar[int] = 2
+    ring_count: ClassVar[int] = 2
 
-    def __init__(self, calendar: Calendar, name: str, path: Path, heard: Callable[[bytes], None]) -> None:
-        self.heard = heard
+    def __init__(self, calendar: Calendar, name: str, path: Path, on_output: Callable[[bytes], None]) -> None:
+        self.on_output = on_output
         self._waiting = b""
         super().__init__(calendar, name, path)
 
     def write(self, data: bytes) -> None:
-        """Sends ``data`` to the guest; what it has no room for yet waits. To a machine that is off it is lost."""
+        """Send ``data`` to the guest. It is queued until the guest has buffers, and lost if the machine is off."""
         if self.memory is None:
             return
-        self.calendar.carried(data)
+        self.calendar.record_traffic(data)
         self._waiting += data
         self.calendar.after(_LATENCY, self._flush)
 
@@ -40,26 +40,26 @@ class Console(Device):
             if self._waiting:
                 self.after(_LATENCY, self._flush)
             return
-        sending, said = self.rings[_SEND], []
-        while (taken := self.take(sending)) is not None:
+        send_ring, chunks = self.rings[_SEND], []
+        while (taken := self.take(send_ring)) is not None:
             head, chain = taken
-            said.append(self.gather(chain))
-            self.give(sending, head, 0)
-        self.after(_LATENCY, lambda: self._said(b"".join(said)))
+            chunks.append(self.gather(chain))
+            self.give(send_ring, head, 0)
+        self.after(_LATENCY, lambda: self._deliver_output(b"".join(chunks)))
 
-    def _said(self, data: bytes) -> None:
+    def _deliver_output(self, data: bytes) -> None:
         self.call(_SEND)
         if data:
-            self.heard(data)
+            self.on_output(data)
 
     def _flush(self) -> None:
         if not self.is_ready(_RECEIVE):
             return
-        receiving, before = self.rings[_RECEIVE], len(self._waiting)
-        while self._waiting and (taken := self.take(receiving)) is not None:
+        receive_ring, before = self.rings[_RECEIVE], len(self._waiting)
+        while self._waiting and (taken := self.take(receive_ring)) is not None:
             head, chain = taken
             written = self.scatter(chain, self._waiting)
             self._waiting = self._waiting[written:]
-            self.give(receiving, head, written)
+            self.give(receive_ring, head, written)
         if len(self._waiting) < before:
             self.call(_RECEIVE)

@@ -1,5 +1,4 @@
-"""What the switches of a virtual world are told to do with frames; what each method means is in
-``fenceline.machines.network.bridge_rules.BridgeRules``."""
+"""Packet faults on simulated switches. The methods are documented in ``BridgeRules``."""
 
 from __future__ import annotations
 
@@ -12,35 +11,36 @@ from fenceline.core.errors import HostError
 from fenceline.machines.network.measurement import MARKER_ETHERTYPE, Watch, mac_bytes
 from fenceline.machines.network.packets import Drop, Shaping
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.machines.virtual.frames import Frame
-from fenceline.machines.virtual.host import Host
-from fenceline.machines.virtual.nic import NetworkCard
-from fenceline.machines.virtual.sockets import VirtualSocket
-from fenceline.machines.virtual.switch import Port, Rule, Switch
+from fenceline.machines.virtual.network.frames import Frame
+from fenceline.machines.virtual.network.host import Host
+from fenceline.machines.virtual.network.nic import NetworkCard
+from fenceline.machines.virtual.network.sockets import VirtualSocket
+from fenceline.machines.virtual.network.switch import Port, Rule, Switch
 
-_HEARD = 256  # frames that wait for a stranger to look
+_MAX_QUEUED_FRAMES = 256  # for an external host
 
 
 class SwitchRules:
-    """A part of ``fenceline.machines.virtual.fabric.VirtualFabric``. A rule's name is its table's, and what of it."""
+    """The mixin of ``VirtualFabric`` that manages rules. The first word of a rule's name is the name of its rule set.
+    """
 
     clock: VirtualClock
     switches: dict[str, Switch]
     cards: dict[tuple[str, str], NetworkCard]
     hosts: dict[str, Host]
-    strangers: dict[str, Stranger]
+    external_hosts: dict[str, VirtualExternalHost]
 
     def tap(self, node: str, network: str) -> str:
-        """The name of ``node``'s cable in ``network``."""
+        """Return the name of the switch port of ``node`` in ``network``."""
         raise NotImplementedError
 
     def mac(self, node: str, network: str) -> str:
-        """The MAC address of ``node``'s card in ``network``."""
+        """Return the MAC address of ``node`` in ``network``."""
         raise NotImplementedError
 
-    # frames that are lost
+    # Packet loss
 
-    def lose(self, name: str, links: Sequence[tuple[str, str, str]], percent: float = 100.0) -> None:
+    def drop_frames(self, name: str, links: Sequence[tuple[str, str, str]], percent: float = 100.0) -> None:
         by_sender: dict[tuple[str, str], set[str]] = {}
         for network, sender, receiver in links:
             by_sender.setdefault((network, sender), set()).add(receiver)
@@ -49,17 +49,17 @@ class SwitchRules:
                 f"{name} {sender}", frozenset({self._mac_bytes(sender, network)}),
                 frozenset(self._mac_bytes(receiver, network) for receiver in receivers), loss=percent / 100))
 
-    def drop(self, name: str, drops: Sequence[Drop], percent: float = 100.0) -> None:
-        for number, one in enumerate(drops):
+    def drop_packets(self, name: str, drops: Sequence[Drop], percent: float = 100.0) -> None:
+        for number, drop in enumerate(drops):
             for network, switch in self.switches.items():
-                sources = None if one.senders is None else frozenset(
-                    self._mac_bytes(node, plugged) for node, plugged in one.senders if plugged == network)
+                sources = None if drop.senders is None else frozenset(
+                    self._mac_bytes(node, sender_network) for node, sender_network in drop.senders if sender_network == network)
                 if sources is None or sources:
                     switch.add(Rule(f"{name} {number}", sources, loss=percent / 100, at_entry=True,
-                                    match=lambda frame, packets=one.packets: packets.matches(
+                                    match=lambda frame, packets=drop.packets: packets.matches(
                                         frame.data, frame.packet_length)))
 
-    def dropped(self, name: str) -> tuple[int, int]:
+    def drop_counts(self, name: str) -> tuple[int, int]:
         rules = [rule for _, rule in self._rules_of(name)]
         return sum(rule.hits for rule in rules), sum(rule.lost for rule in rules)
 
@@ -77,11 +77,11 @@ class SwitchRules:
                 if rule.name.split()[0] == name:
                     yield switch, rule
 
-    # what a card receives
+    # Traffic shaping
 
     def shape(self, node: str, network: str, shaping: Shaping) -> None:
         if any(self.is_shaped(node, network, discipline) for discipline in ("netem", "tbf")):
-            raise HostError(f"what {node} receives in {network} is shaped already")
+            raise HostError(f"the traffic to {node} in {network} is shaped already")
         fails, recovers = shaping.bursts or (0.0, 0.0)
         self.switches[network].add(Rule(
             _shape_name(node, shaping.discipline), targets=frozenset({self._mac_bytes(node, network)}),
@@ -96,16 +96,16 @@ class SwitchRules:
     def unshape(self, node: str, network: str, discipline: str) -> None:
         self.switches[network].remove(_shape_name(node, discipline))
 
-    # looking and joining
+    # Measurements and extra ports
 
     def count_frames(self, watches: Sequence[Watch], seconds: float,
                      provoke: Callable[[], None] | None = None) -> list[int]:
         counts = [0] * len(watches)
         cables = {self.tap(*key): card for key, card in self.cards.items()}
-        wanted = [cables[watch.tap] for watch in watches]
+        watched_cards = [cables[watch.tap] for watch in watches]
 
         def seen(port: Port, frame: Frame) -> None:
-            for number, (card, watch) in enumerate(zip(wanted, watches, strict=True)):
+            for number, (card, watch) in enumerate(zip(watched_cards, watches, strict=True)):
                 counts[number] += card is port and watch.counts(frame.data)
 
         switches = list(self.switches.values())
@@ -125,12 +125,12 @@ class SwitchRules:
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
         switch, host, card = self.switches[network], self.hosts[network], self.cards[node, network]
         frame = Frame((self._mac_bytes(node, network) + host.mac + MARKER_ETHERTYPE).ljust(size, b"\0"))
-        passed = 0
+        delivered = 0
 
         def seen(port: Port, arrived: Frame) -> None:
-            nonlocal passed
+            nonlocal delivered
             if port is card and arrived.data[12:14] == MARKER_ETHERTYPE:
-                passed += size
+                delivered += size
         switch.arrivals.append(seen)
         try:
             frames = round(rate * seconds / size)
@@ -139,19 +139,19 @@ class SwitchRules:
                 self.clock.sleep(seconds / frames)
         finally:
             switch.arrivals.remove(seen)
-        return frames * size, passed
+        return frames * size, delivered
 
-    def plug_in(self, name: str, network: str) -> Stranger:
-        stranger = self.strangers[name] = Stranger(self.clock, name, self.switches[network])
-        return stranger
+    def plug_in(self, name: str, network: str) -> VirtualExternalHost:
+        external_host = self.external_hosts[name] = VirtualExternalHost(self.clock, name, self.switches[network])
+        return external_host
 
     def unplug(self, name: str) -> None:
-        stranger = self.strangers.pop(name, None)
-        if stranger is not None:
-            stranger.close()
+        external_host = self.external_hosts.pop(name, None)
+        if external_host is not None:
+            external_host.close()
 
     def is_plugged(self, name: str) -> bool:
-        return name in self.strangers
+        return name in self.external_hosts
 
     def _mac_bytes(self, node: str, network: str) -> bytes:
         return mac_bytes(self.mac(node, network))
@@ -161,22 +161,22 @@ def _shape_name(node: str, discipline: str) -> str:
     return f"{discipline} {node}"
 
 
-class Stranger(Port, VirtualSocket):
-    """A port in ``switch`` for a host that is no machine; see ``fenceline.machines.network.external_host.ExternalHost``."""
+class VirtualExternalHost(Port, VirtualSocket):
+    """The simulated counterpart of ``ExternalHost``: a port on ``switch`` for a host outside the cluster."""
 
-    mac = bytes(6)  # it says in each frame who sends it
+    mac = bytes(6)  # each frame carries its own source address
 
     def __init__(self, clock: VirtualClock, name: str, switch: Switch) -> None:
         Port.__init__(self, name)
         VirtualSocket.__init__(self, clock)
         self._switch = switch
-        self._waiting: deque[bytes] = deque(maxlen=_HEARD)
+        self._waiting: deque[bytes] = deque(maxlen=_MAX_QUEUED_FRAMES)
         switch.plug_in(self)
 
     def deliver(self, frame: Frame) -> None:
         if frame.ethertype == 0x0806:
             self._waiting.append(frame.data)
-            self.tell()
+            self.notify_waiters()
 
     def ready(self) -> int:
         return selectors.EVENT_WRITE | (selectors.EVENT_READ if self._waiting else 0)
@@ -193,5 +193,5 @@ class Stranger(Port, VirtualSocket):
 
     def close(self) -> None:
         if not self.is_closed:
-            self._switch.pull_out(self)
+            self._switch.unplug(self)
         super().close()

@@ -1,8 +1,8 @@
-"""The kernel of machines in virtual time: Debian's ``linux-source`` with our patches and a configuration of our own.
+"""Builds the kernel for virtual time: Debian's ``linux-source`` with Fenceline's patches and configuration.
 
-Debian's own UML binary is built without time-travel, so this one is compiled, once, into the cache. The recipe is the
-folder ``kernel``: ``patches`` (each says why; under the kernel's licence, GPL-2.0) and ``guest.config``, which is laid
-over UML's own default configuration. Nothing is installed on the host, and no root is needed.
+Debian's UML binary has no time-travel support, so this kernel is compiled once and cached. The recipe is the folder
+``kernel``. It holds ``patches`` (each explains itself; licensed like the kernel, GPL-2.0) and ``guest.config``, which
+overrides UML's default configuration. The build installs nothing on the host and needs no root.
 """
 
 from __future__ import annotations
@@ -27,45 +27,45 @@ from fenceline.machines.image.guest_image import find_image, builder_lock
 from fenceline.machines.uml.kernel import kernel_in
 
 RECIPE = Path(__file__).with_name("kernel")
-DEFAULTS = "arch/um/configs/x86_64_defconfig"  # UML's own, in the kernel's sources
-#: Command -> Debian package of what compiles the kernel (the kernel's Documentation/process/changes.rst).
+DEFAULT_CONFIG = "arch/um/configs/x86_64_defconfig"  # UML's defaults, in the kernel's sources
+#: The Debian package of each build tool (the kernel's Documentation/process/changes.rst).
 TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "patch": "patch",
          "apt-get": "apt", "dpkg-deb": "dpkg", "xz": "xz-utils"}
 SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
-_STALE = "building-"
-#: When, where and by whom it was built is among what a kernel makes its random numbers of: each build would take its
-#: own course (the kernel's Documentation/kbuild/reproducible-builds.rst).
-_NOWHERE = ("KBUILD_BUILD_TIMESTAMP=@0", "KBUILD_BUILD_USER=fenceline", "KBUILD_BUILD_HOST=fenceline",
+_DRAFT_PREFIX = "building-"
+#: The time, host and user of the build feed the kernel's random numbers, so each build would produce a different trace
+#: (the kernel's Documentation/kbuild/reproducible-builds.rst).
+_REPRODUCIBLE_BUILD = ("KBUILD_BUILD_TIMESTAMP=@0", "KBUILD_BUILD_USER=fenceline", "KBUILD_BUILD_HOST=fenceline",
             "KBUILD_BUILD_VERSION=1")
-_BUILT = ("linux", "config")
-_FILES = 1600  # that are compiled, for who waits
+_OUTPUTS = ("linux", "config")
+_APPROXIMATE_FILE_COUNT = 1600  # for progress messages
 
 
 class KernelBuildError(HostError):
-    """The kernel can't be built; the message says why and what to do. The verdict is BROKEN."""
+    """The kernel cannot be built. The message gives the cause and the remedy. The verdict is BROKEN."""
 
 
 @dataclass(frozen=True)
 class VirtualKernel:
     """A built kernel in the cache."""
 
-    binary: Path  # runs as is; all that guests need is built in
+    binary: Path  # needs no modules: everything is built in
     source: str  # Debian's version of the sources, such as 7.2.13-1
     recipe: str  # the recipe's key
 
     def options(self) -> frozenset[str]:
-        """The options that it was built with, as CONFIG_X."""
+        """Return the options that it was built with, as CONFIG_X."""
         text = self.binary.with_name("config").read_text()
         return frozenset(re.findall(r"^(CONFIG_\w+)=y$", text, re.M))
 
 
 def recipe_files() -> list[Path]:
-    """What decides how the kernel comes out, beside the sources: the patches in their order, the configuration."""
+    """Return the files of the recipe: the patches in order, then the configuration."""
     return [*sorted((RECIPE / "patches").glob("*.patch")), RECIPE / "guest.config"]
 
 
 def recipe_key() -> str:
-    """A hash over patches and configuration: with the sources' version it names a kernel in the cache."""
+    """Return a hash of the patches and configuration. With the source version, it names a kernel in the cache."""
     digest = hashlib.sha256()
     for path in recipe_files():
         content = path.read_bytes()
@@ -78,29 +78,30 @@ def _store() -> Path:
 
 
 def find_kernel() -> VirtualKernel | None:
-    """The kernel of today's recipe from the cache; of several versions of the sources, the one built last."""
-    found = []
+    """Return the cached kernel of the current recipe. Of several source versions, return the one built last."""
+    candidates = []
     for record in _store().glob(f"*-{recipe_key()}/kernel.json"):
         try:
             facts = json.loads(record.read_text())
-            is_cut = any(is_truncated(record.with_name(name)) for name in _BUILT)
-            if is_cut or not has_sizes(record.parent, facts.get("sizes", {})):  # older kernels have no sizes
+            is_incomplete = any(is_truncated(record.with_name(name)) for name in _OUTPUTS)
+            if is_incomplete or not has_sizes(record.parent, facts.get("sizes", {})):  # older kernels have no sizes
                 continue
-            found.append((record.stat().st_mtime,
+            candidates.append((record.stat().st_mtime,
                           VirtualKernel(record.with_name("linux"), facts["source"], facts["recipe"])))
         except (OSError, ValueError, KeyError, AttributeError):
             continue
-    return max(found, key=lambda one: one[0])[1] if found else None
+    return max(candidates, key=lambda candidate: candidate[0])[1] if candidates else None
 
 
 def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
-    """The kernel of today's recipe; built (10 to 30 minutes, once) unless it is in the cache.
+    """Return the kernel of the current recipe, and build it (10 to 30 minutes) unless it is cached.
 
-    Raises KernelBuildError: a tool or disk space is missing, no sources, a patch that does not apply, an option that
-    the sources do not know, or a build that fails.
+    Raises:
+        KernelBuildError: If a tool, disk space or the sources are missing, a patch does not apply, the sources do not
+            know an option, or the compiler fails.
     """
-    if found := find_kernel():
-        return found
+    if cached := find_kernel():
+        return cached
     store = _store()
     try:
         store.mkdir(parents=True, exist_ok=True)
@@ -108,13 +109,13 @@ def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
         raise KernelBuildError(
             f"can't use the cache {store}: {error.strerror}; set FENCELINE_CACHE to another folder") from error
     with builder_lock(store, progress, "the virtual machines' kernel"):
-        if found := find_kernel():  # somebody else built it while we waited
-            return found
-        for left in store.glob(f"{_STALE}*"):
-            progress(f"removing {left.name}, left by an interrupted build")
-            shutil.rmtree(left, ignore_errors=True)
+        if cached := find_kernel():  # another process built it during the wait
+            return cached
+        for leftover in store.glob(f"{_DRAFT_PREFIX}*"):
+            progress(f"removing {leftover.name}, left by an interrupted build")
+            shutil.rmtree(leftover, ignore_errors=True)
         _check_host(store)
-        work = Path(tempfile.mkdtemp(prefix=_STALE, dir=store))
+        work = Path(tempfile.mkdtemp(prefix=_DRAFT_PREFIX, dir=store))
         try:
             return _build(store, work, progress)
         except ToolError as error:
@@ -131,12 +132,11 @@ def _check_host(store: Path) -> None:
     free = shutil.disk_usage(store).free
     if free < SPACE_NEEDED:
         raise KernelBuildError(
-            f"can't build the virtual machines' kernel: {free / 2**30:.1f} GiB free in {store}, "
-            f"{SPACE_NEEDED / 2**30:.0f} GiB needed; make room, or set FENCELINE_CACHE")
+            f"can't build the virtual machines' kernel: {free / 2**30:.1f} GiB free in {store}, {SPACE_NEEDED / 2**30:.0f} GiB needed; free some space, or set FENCELINE_CACHE")
 
 
 def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualKernel:
-    begun = HOST_CLOCK.now()
+    start_s = HOST_CLOCK.now()
     key = recipe_key()
     log = store / f"{key}.log"  # outlives a failed build
     log.write_text("")
@@ -149,16 +149,16 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     apply_patches(tree, log)
     configure(tree, log)
     progress(f"compiling with {_jobs()} jobs")
-    run_logged(["make", "ARCH=um", f"-j{_jobs()}", *_NOWHERE, "linux"], log, "compiling the kernel", cwd=tree,
-               on_tick=lambda: progress(f"compiled {compiled_files(log)} of some {_FILES} files"))
+    run_logged(["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, "linux"], log, "compiling the kernel", cwd=tree,
+               on_tick=lambda: progress(f"compiled {compiled_files(log)} of some {_APPROXIMATE_FILE_COUNT} files"))
     result = work / "result"
     result.mkdir()
-    # the symbols stay, for gdb (`fenceline replay`)
+    # Keep the symbols for gdb (`fenceline replay`).
     run_logged(["strip", "--strip-debug", "-o", str(result / "linux"), str(tree / "linux")], log,
                "stripping the kernel")
     shutil.copy2(tree / ".config", result / "config")
-    facts = {"source": version, "recipe": key, "sizes": file_sizes(result, _BUILT),
-             "build_seconds": round(HOST_CLOCK.now() - begun, 1)}
+    facts = {"source": version, "recipe": key, "sizes": file_sizes(result, _OUTPUTS),
+             "build_seconds": round(HOST_CLOCK.now() - start_s, 1)}
     (result / "kernel.json").write_text(json.dumps(facts, indent=2) + "\n")
     final = store / f"{version}-{key}"
     shutil.rmtree(final, ignore_errors=True)
@@ -168,7 +168,7 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
 
 
 def compiled_files(log: Path) -> int:
-    """How many files the kernel's make has compiled, by its output in ``log``."""
+    """Return how many files have been compiled, according to make's output in ``log``."""
     return len(re.findall(rb"^  CC ", log.read_bytes(), re.M))
 
 
@@ -177,9 +177,9 @@ def _jobs() -> int:
 
 
 def fetch_source(work: Path, log: Path, progress: Callable[[str], None]) -> tuple[Path, str]:
-    """The archive with the sources of the UML kernel in use, and their version.
+    """Download the kernel sources, and return their archive and version.
 
-    The series is that of the guest image's UML kernel, or, without an image, of the one that Debian has.
+    The series is that of the guest image's UML kernel or, without an image, that of Debian's current one.
     """
     progress("reading Debian's package list")
     options = private_apt(work, log)
@@ -189,21 +189,20 @@ def fetch_source(work: Path, log: Path, progress: Callable[[str], None]) -> tupl
     version = _candidate(options, package)
     if not version:
         raise KernelBuildError(
-            f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of the "
-            "UML kernel of the guest image; build the image anew: fenceline image build")
+            f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of the UML kernel of the guest image; rebuild the image: fenceline image build")
     progress(f"downloading {package} {version} (some 170 MB)")
     debs = work / "apt/debs"
     run_logged(["apt-get", *options, "download", package], log, f"downloading {package}", cwd=debs)
     (deb,) = debs.glob("*.deb")
     run_logged(["dpkg-deb", "-x", str(deb), str(work / "root")], log, f"unpacking {deb.name}")
-    found = sorted((work / "root/usr/src").glob("linux-source-*.tar.*"))
-    if not found:
+    archives = sorted((work / "root/usr/src").glob("linux-source-*.tar.*"))
+    if not archives:
         raise KernelBuildError(f"can't build the virtual machines' kernel: no sources in {deb.name}; see {log}")
-    return found[0], version
+    return archives[0], version
 
 
 def _series(version: str) -> str:
-    """``7.2`` of ``7.2.13`` (a kernel's version) or of ``7.2um1`` (Debian's)."""
+    """Return the series ``7.2`` for ``7.2.13`` (a kernel version) or ``7.2um1`` (a Debian version)."""
     match = re.match(r"\d+\.\d+", version)
     if not match:
         raise KernelBuildError(f"can't build the virtual machines' kernel: no version of a UML kernel in "
@@ -212,14 +211,14 @@ def _series(version: str) -> str:
 
 
 def _candidate(options: list[str], package: str) -> str:
-    """The version of ``package`` that apt would install; empty if there is none."""
-    told = subprocess.run(["apt-cache", *options, "policy", package], capture_output=True, text=True)
-    match = re.search(r"Candidate: (\d\S*)", told.stdout)
+    """Return the version of ``package`` that apt would install, or an empty string."""
+    policy = subprocess.run(["apt-cache", *options, "policy", package], capture_output=True, text=True)
+    match = re.search(r"Candidate: (\d\S*)", policy.stdout)
     return match[1] if match else ""
 
 
 def apply_patches(tree: Path, log: Path) -> None:
-    """Applies ours to the sources in ``tree``. Raises KernelBuildError with the patch that does not apply."""
+    """Apply the recipe's patches to ``tree``. Raise KernelBuildError, naming the patch, if one does not apply."""
     for path in recipe_files():
         if path.suffix != ".patch":
             continue
@@ -231,21 +230,21 @@ def apply_patches(tree: Path, log: Path) -> None:
 
 
 def configure(tree: Path, log: Path) -> None:
-    """Lays our options over UML's defaults. Raises KernelBuildError if one of them did not come out as asked."""
+    """Merge the recipe's options into UML's defaults. Raise KernelBuildError if one does not take effect."""
     wanted = (RECIPE / "guest.config").read_text()
-    (tree / ".config").write_text((tree / DEFAULTS).read_text() + wanted)
+    (tree / ".config").write_text((tree / DEFAULT_CONFIG).read_text() + wanted)
     run_logged(["make", "-s", "ARCH=um", "olddefconfig"], log, "configuring the kernel", cwd=tree)
-    if differing := differences(wanted, (tree / ".config").read_text()):
+    if differing := config_differences(wanted, (tree / ".config").read_text()):
         raise KernelBuildError("can't build the virtual machines' kernel: the sources do not give what guest.config "
                                f"asks for: {', '.join(differing)}; adapt {RECIPE / 'guest.config'}")
 
 
-def differences(wanted: str, got: str) -> list[str]:
-    """The options of a configuration that came out otherwise than ``wanted``, as ``CONFIG_X=n, not y``."""
+def config_differences(wanted: str, actual: str) -> list[str]:
+    """Return the options whose value in ``actual`` differs from ``wanted``, as ``CONFIG_X=n, not y``."""
     def options(text: str) -> dict[str, str]:
-        found = dict(re.findall(r"^(CONFIG_\w+)=(.*)$", text, re.M))
-        return dict.fromkeys(re.findall(r"^# (CONFIG_\w+) is not set$", text, re.M), "n") | found
+        values = dict(re.findall(r"^(CONFIG_\w+)=(.*)$", text, re.M))
+        return dict.fromkeys(re.findall(r"^# (CONFIG_\w+) is not set$", text, re.M), "n") | values
 
-    there = options(got)
-    return [f"{name}={there.get(name, 'n')}, not {value}"
-            for name, value in options(wanted).items() if there.get(name, "n") != value]
+    actual_options = options(actual)
+    return [f"{name}={actual_options.get(name, 'n')}, not {value}"
+            for name, value in options(wanted).items() if actual_options.get(name, "n") != value]

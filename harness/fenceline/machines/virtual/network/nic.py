@@ -1,4 +1,4 @@
-"""A virtio network card (virtio specification 1.2, 5.1), plugged into a switch of the world."""
+"""A virtio network card (virtio specification 1.2, 5.1), connected to a simulated switch."""
 
 from __future__ import annotations
 
@@ -8,31 +8,32 @@ from pathlib import Path
 from typing import ClassVar
 
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.frames import HEADER, Frame
-from fenceline.machines.virtual.switch import Port, Switch
-from fenceline.machines.virtual.vhost import Device
+from fenceline.machines.virtual.network.frames import HEADER, Frame
+from fenceline.machines.virtual.network.switch import Port, Switch
+from fenceline.machines.virtual.devices.vhost import Device
 
 # VIRTIO_NET_F_: CSUM, GUEST_CSUM, MAC, GUEST_TSO4, HOST_TSO4, MRG_RXBUF, STATUS
 _FEATURES = sum(1 << bit for bit in (0, 1, 5, 7, 11, 15, 16))
 _RECEIVE, _SEND = 0, 1
-_TOLD_AFTER = 1_000  # ns until the card looks at the room that it was given
-_WAITING = 1000  # frames that wait for the guest to make room; what comes then is lost
-#: ns that a cable must be out, or in, until the guest is told so. Shorter contacts lose frames only, as with the other
-#: drivers; Linux acts on news of a carrier once a second at most, and would make a second of each.
+_REFILL_LATENCY_NS = 1_000  # until the card uses new receive buffers
+_MAX_QUEUED_FRAMES = 1000  # while the guest has no receive buffers; further frames are lost
+#: How long (ns) a cable must stay out or in before the guest is notified. A shorter interruption only loses frames, as
+#: with the other drivers. Linux handles carrier changes at most once a second, and would stretch each to a second.
 CARRIER_DELAY = 300_000_000
 
 
 class NetworkCard(Device, Port):
-    """A card with the address ``mac``. ``is_up`` is its cable: the guest sees it come and go, a moment later."""
+    """A card with the address ``mac``. ``is_up`` is the state of its cable, which the guest sees after a short delay.
+    """
 
     virtio_id: ClassVar[int] = 1
-    rings_wanted: ClassVar[int] = 2
+    ring_count: ClassVar[int] = 2
     features = _FEATURES
 
     def __init__(self, calendar: Calendar, name: str, path: Path, switch: Switch, mac: str) -> None:
         self.mac = bytes.fromhex(mac.replace(":", ""))
         self.lost = 0
-        self._has_carrier = True  # what the guest was told last
+        self._has_carrier = True  # the state last reported to the guest
         self._changes = 0
         self._waiting: deque[Frame] = deque()
         Port.__init__(self, name)
@@ -44,18 +45,18 @@ class NetworkCard(Device, Port):
         return self.mac + struct.pack("<H", self._has_carrier)
 
     def set_link(self, is_up: bool) -> None:
-        """Plugs the cable in, or pulls it."""
+        """Connect or disconnect the cable."""
         if is_up == self.is_up:
             return
         self.is_up = is_up
         self._changes += 1
         number = self._changes
-        if self.memory is None:  # no guest that could be told: it sees it when it boots
+        if self.memory is None:  # the machine is off, and reads the state when it boots
             self._has_carrier = is_up
         else:
-            self.after(CARRIER_DELAY, lambda: self._tell_carrier() if number == self._changes else None)
+            self.after(CARRIER_DELAY, lambda: self._report_carrier() if number == self._changes else None)
 
-    def _tell_carrier(self) -> None:
+    def _report_carrier(self) -> None:
         if self._has_carrier != self.is_up:
             self._has_carrier = self.is_up
             self.config_changed()
@@ -65,18 +66,18 @@ class NetworkCard(Device, Port):
         self._waiting.clear()
 
     def kicked(self, ring: int) -> None:
-        if ring == _RECEIVE:  # there is room again
+        if ring == _RECEIVE:  # the guest added receive buffers
             if self._waiting:
-                self.after(_TOLD_AFTER, self._flush)
+                self.after(_REFILL_LATENCY_NS, self._flush)
             return
-        sending, frames = self.rings[_SEND], []
-        while (taken := self.take(sending)) is not None:
+        send_ring, frames = self.rings[_SEND], []
+        while (taken := self.take(send_ring)) is not None:
             head, chain = taken
             data = self.gather(chain)
-            self.give(sending, head, 0)
+            self.give(send_ring, head, 0)
             if len(data) > HEADER.size + 14:
                 frames.append(Frame(data[HEADER.size:], data[:HEADER.size]))
-        # the guest may be ahead of the world, in which its cable is pulled or its power cut by then
+        # Defer sending: the guest may be ahead of the calendar, and its cable or power may be cut before that time.
         self.after(0, lambda: self._send(frames))
 
     def _send(self, frames: list[Frame]) -> None:
@@ -87,10 +88,10 @@ class NetworkCard(Device, Port):
     def deliver(self, frame: Frame) -> None:
         if not self.is_up or not self.is_ready(_RECEIVE):
             return
-        if len(self._waiting) >= _WAITING:
+        if len(self._waiting) >= _MAX_QUEUED_FRAMES:
             self.lost += 1
             return
-        self.calendar.carried(frame.data)
+        self.calendar.record_traffic(frame.data)
         self._waiting.append(frame)
         self._flush()
 
@@ -105,7 +106,7 @@ class NetworkCard(Device, Port):
             self.call(_RECEIVE)
 
     def _put(self, frame: Frame) -> bool:
-        """Writes one frame into as many buffers as it needs; whether there were as many."""
+        """Write one frame into as many receive buffers as it needs. Return False if there are too few."""
         ring = self.rings[_RECEIVE]
         before, used = ring.taken, []
         rest = frame.header[:10] + b"\1\0" + frame.data

@@ -1,4 +1,4 @@
-"""Random numbers from a seed for the virtual machines' kernels: see ``kernel/seeded.c``."""
+"""Gives the simulated machines' kernels seeded random numbers: see ``kernel/seeded.c``."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ SOURCE = Path(__file__).with_name("kernel") / "seeded.c"
 
 
 def seeded_library() -> Path:
-    """The library to load before the C library, compiled (0.1 s) unless it is in the cache.
+    """Return the library for LD_PRELOAD, and compile it (0.1 s) unless it is in the cache.
 
     Raises:
-        HostError: no compiler, or it fails.
+        HostError: If the compiler is missing or fails.
     """
     key = hashlib.sha256(SOURCE.read_bytes()).hexdigest()[:16]
     library = cache_dir() / "kernels" / f"seeded-{key}.so"
@@ -29,11 +29,11 @@ def seeded_library() -> Path:
     fd, name = tempfile.mkstemp(dir=library.parent, suffix=".so")
     os.close(fd)
     try:
-        done = subprocess.run(["gcc", "-O2", "-shared", "-fPIC", "-o", name, str(SOURCE)], capture_output=True,
+        result = subprocess.run(["gcc", "-O2", "-shared", "-fPIC", "-o", name, str(SOURCE)], capture_output=True,
                               text=True, check=False)
-        if done.returncode:
-            raise HostError(f"can't compile {SOURCE}: {done.stderr.strip()}")
-        Path(name).rename(library)  # whole, also for who looks at the same time
+        if result.returncode:
+            raise HostError(f"can't compile {SOURCE}: {result.stderr.strip()}")
+        Path(name).rename(library)  # atomically, for concurrent readers
     except FileNotFoundError as error:
         raise HostError("gcc is not installed; try: apt-get install gcc") from error
     finally:
@@ -41,6 +41,6 @@ def seeded_library() -> Path:
     return library
 
 
-def seed_of(world: int, machine: str, boot: int) -> int:
-    """The seed (64 bits) of ``machine``'s kernel at its boot number ``boot`` in a world of the seed ``world``."""
-    return int.from_bytes(hashlib.sha256(f"{world} {machine} {boot}".encode()).digest()[:8], "big")
+def kernel_seed(simulation_seed: int, machine: str, boot: int) -> int:
+    """Return the 64-bit seed for the kernel of ``machine`` at its boot number ``boot``."""
+    return int.from_bytes(hashlib.sha256(f"{simulation_seed} {machine} {boot}".encode()).digest()[:8], "big")

@@ -1,4 +1,4 @@
-"""What passes a virtual network, as a pcap file with virtual stamps."""
+"""Captures a simulated network into pcap files with virtual timestamps."""
 
 from __future__ import annotations
 
@@ -7,32 +7,34 @@ from pathlib import Path
 
 from fenceline.core.errors import HostError
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.frames import Frame
-from fenceline.machines.virtual.switch import Port, Switch
+from fenceline.machines.virtual.network.frames import Frame
+from fenceline.machines.virtual.network.switch import Port, Switch
 
-_MAGIC_NS = 0xA1B23C4D  # stamps with nanoseconds
+_MAGIC_NS = 0xA1B23C4D  # the pcap format with nanosecond timestamps
 _ETHERNET = 1
 
 
 class PcapFile:
-    """Frames as they pass ``switch``, until ``stop``; the first ``snap`` bytes of each, and no
-    more than ``size`` bytes in all: then the file begins anew, and the one before it is kept beside it."""
+    """Writes the first ``snap_length`` bytes of each frame that passes ``switch``, until ``stop``.
 
-    def __init__(self, calendar: Calendar, switch: Switch, path: Path, snap: int, size: int) -> None:
-        self._calendar, self._switch, self._path, self._snap, self._size = calendar, switch, path, snap, size
+    Two files, ``path`` followed by 0 and 1, are written in rotation. The next one begins after ``size`` bytes.
+    """
+
+    def __init__(self, calendar: Calendar, switch: Switch, path: Path, snap_length: int, size: int) -> None:
+        self._calendar, self._switch, self._path, self._snap_length, self._size = calendar, switch, path, snap_length, size
         self._number = 0
         self._error: OSError | None = None
         path.parent.mkdir(parents=True, exist_ok=True)
         self._open()
-        switch.passing.append(self._take)
+        switch.passing.append(self._write_frame)
 
     def _open(self) -> None:
         self._file = self._path.with_name(f"{self._path.name}{self._number % 2}").open("wb")
-        self._file.write(struct.pack("<IHHiIII", _MAGIC_NS, 2, 4, 0, 0, self._snap, _ETHERNET))
+        self._file.write(struct.pack("<IHHiIII", _MAGIC_NS, 2, 4, 0, 0, self._snap_length, _ETHERNET))
 
-    def _take(self, port: Port, frame: Frame) -> None:
+    def _write_frame(self, port: Port, frame: Frame) -> None:
         seconds, nanoseconds = divmod(self._calendar.epoch + self._calendar.now, 1_000_000_000)
-        data = frame.data[:self._snap]
+        data = frame.data[:self._snap_length]
         if self._error is not None:
             return
         try:
@@ -45,13 +47,13 @@ class PcapFile:
             self._error = error
 
     def stop(self) -> None:
-        """Closes the file. May be repeated.
+        """Close the file. Idempotent.
 
         Raises:
             HostError: If the capture is incomplete because it could not be written.
         """
-        if self._take in self._switch.passing:
-            self._switch.passing.remove(self._take)
+        if self._write_frame in self._switch.passing:
+            self._switch.passing.remove(self._write_frame)
             try:
                 self._file.close()
             except OSError as error:

@@ -1,8 +1,8 @@
-"""A host of the world that is no machine: the harness's own end of a network, where clients ask from and BMCs answer.
+"""A minimal IPv4 stack for the harness's end of a simulated network, where clients and BMCs live.
 
-As much of IPv4 as that needs: ARP, ICMP echo, UDP, and TCP as in ``tcp``. Nothing is routed, and nothing comes in
-fragments. Its neighbour entries are as the fabric's are (see ``Fabric``): one that nobody confirmed for 2 s is asked
-for, every 100 ms; one that is not answered is given up after three; an announcement is believed at once.
+It implements ARP, ICMP echo, UDP, and TCP through ``tcp``, without routing or fragments. Its ARP cache behaves like the
+real fabric's (see ``Fabric``). An entry that was not confirmed for 2 s is probed every 100 ms, and dropped after three
+unanswered probes. An announcement takes effect at once.
 """
 
 from __future__ import annotations
@@ -14,34 +14,37 @@ from socket import inet_aton, inet_ntoa
 
 from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.virtual.calendar import Calendar
-from fenceline.machines.virtual.frames import Frame, checksum
-from fenceline.machines.virtual.switch import Port, Switch
+from fenceline.machines.virtual.network.frames import Frame, checksum
+from fenceline.machines.virtual.network.switch import Port, Switch
 
 ICMP, TCP, UDP = 1, 6, 17
 FIN, SYN, RST, PSH, ACK = 1, 2, 4, 8, 16  # flags of TCP
-REACHABLE = 2_000_000_000  # ns that an entry is taken for good without a sign of life
-ASK_AGAIN = 100_000_000  # ns between two questions for one neighbour
-_ASK_TIMES = 3
-_WAITING = 3  # packets that wait for a neighbour's address, as with Linux's unres_qlen of old
+REACHABLE_NS = 2_000_000_000  # how long an entry stays valid without confirmation
+ARP_RETRY_NS = 100_000_000
+_ARP_ATTEMPTS = 3
+_MAX_UNRESOLVED = 3  # packets queued until a neighbour is resolved, like Linux's former unres_qlen
 _ARP_REQUEST, _ARP_REPLY = 1, 2
 
 #: Called with (source address, source port, data).
-Datagram = Callable[[str, int, bytes], None]
+DatagramHandler = Callable[[str, int, bytes], None]
 
 
 @dataclass
 class Neighbour:
-    """What a host knows of an address of its network."""
+    """An entry in the ARP cache."""
 
     mac: bytes | None = None
-    confirmed: int = 0  # ns: the last sign of life
-    asked: int = 0  # times in a row, without an answer
+    confirmed: int = 0  # the time of the last confirmation, in ns
+    unanswered: int = 0  # consecutive requests without a reply
     waiting: list[bytes] = field(default_factory=list)
 
 
 class Host(Port):
-    """A host with ``addresses`` at ``switch``. One that is ``sticky`` is the router of most clients: it asks for a
-    neighbour once, and believes what it knows until somebody says otherwise."""
+    """A host with ``addresses`` on ``switch``.
+
+    A ``sticky`` host models a typical router: it resolves each neighbour once, and keeps the entry until an ARP packet
+    changes it.
+    """
 
     def __init__(self, calendar: Calendar, switch: Switch, mac: str, addresses: list[str],
                  sticky: bool = False) -> None:
@@ -50,75 +53,75 @@ class Host(Port):
         self.mac = bytes.fromhex(mac.replace(":", ""))
         self.addresses = list(addresses)
         self.neighbours: dict[str, Neighbour] = {}
-        self.segments: dict[tuple[str, int, str, int], Callable[[bytes], None]] = {}  # of TCP, by the connection
-        self._datagrams: dict[tuple[str, int], Datagram] = {}
+        self.segments: dict[tuple[str, int, str, int], Callable[[bytes], None]] = {}  # TCP handlers by connection
+        self._datagrams: dict[tuple[str, int], DatagramHandler] = {}
         self._identification = 0
         self._next_port = 32768
         switch.plug_in(self)
 
-    def listen(self, address: str, port: int, heard: Datagram) -> None:
-        """Takes UDP datagrams to ``port`` of ``address``."""
-        self._datagrams[address, port] = heard
+    def listen(self, address: str, port: int, handler: DatagramHandler) -> None:
+        """Pass UDP datagrams for ``port`` of ``address`` to ``handler``."""
+        self._datagrams[address, port] = handler
 
     def unlisten(self, address: str, port: int) -> None:
-        """Takes no more of them. May be repeated."""
+        """Undo ``listen``. Idempotent."""
         self._datagrams.pop((address, port), None)
 
     def new_port(self) -> int:
-        """A port for a connection of ours: one after the other, as chance would have to come from the seed."""
+        """Return an ephemeral port. Ports are assigned in sequence, which keeps runs deterministic."""
         self._next_port = 32768 + (self._next_port + 1 - 32768) % 28232
         return self._next_port
 
     def send_datagram(self, source: str, source_port: int, target: str, port: int, data: bytes) -> None:
-        """Sends a UDP datagram."""
+        """Send a UDP datagram."""
         body = struct.pack("!HHHH", source_port, port, 8 + len(data), 0) + data
         value = checksum(pseudo_header(source, target, UDP, len(body)) + body) or 0xFFFF
         self.send(source, target, UDP, body[:6] + value.to_bytes(2, "big") + body[8:])
 
     def send(self, source: str, target: str, protocol: int, body: bytes) -> None:
-        """Sends an IPv4 packet; without knowing the neighbour it is asked for first."""
+        """Send an IPv4 packet, and resolve the neighbour first if necessary."""
         self._identification = (self._identification + 1) & 0xFFFF
-        head = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(body), self._identification, 0x4000, 64, protocol, 0,
+        header = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(body), self._identification, 0x4000, 64, protocol, 0,
                            inet_aton(source), inet_aton(target))
-        packet = head[:10] + checksum(head).to_bytes(2, "big") + head[12:] + body
-        if target in self.addresses:  # from one of our addresses to another
-            self.calendar.after(0, lambda: self._take_packet(packet, self.mac))
+        packet = header[:10] + checksum(header).to_bytes(2, "big") + header[12:] + body
+        if target in self.addresses:  # loopback
+            self.calendar.after(0, lambda: self._handle_packet(packet, self.mac))
             return
         neighbour = self.neighbours.setdefault(target, Neighbour())
         if neighbour.mac is None:
-            if len(neighbour.waiting) < _WAITING:
+            if len(neighbour.waiting) < _MAX_UNRESOLVED:
                 neighbour.waiting.append(packet)
-            if not neighbour.asked:
-                self._ask(target)
+            if not neighbour.unanswered:
+                self._resolve(target)
             return
-        if not self.sticky and not neighbour.asked and self.calendar.now - neighbour.confirmed > REACHABLE:
-            self._ask(target)
+        if not self.sticky and not neighbour.unanswered and self.calendar.now - neighbour.confirmed > REACHABLE_NS:
+            self._resolve(target)
         self._emit(neighbour.mac, b"\x08\x00", packet)
 
     def forget(self) -> None:
-        """Forgets all neighbours."""
+        """Empty the ARP cache."""
         self.neighbours.clear()
 
-    # neighbours
+    # ARP
 
-    def _ask(self, target: str) -> None:
+    def _resolve(self, target: str) -> None:
         neighbour = self.neighbours.get(target)
         if neighbour is None:
             return
-        neighbour.asked += 1
-        if neighbour.asked > _ASK_TIMES:
-            # given up, with what waits for it; the next packet asks anew
+        neighbour.unanswered += 1
+        if neighbour.unanswered > _ARP_ATTEMPTS:
+            # Drop the entry and its queued packets. The next packet starts again.
             self.neighbours[target] = Neighbour()
             return
         self._emit(BROADCAST, b"\x08\x06", _arp(_ARP_REQUEST, self.mac, self.addresses[0], bytes(6), target))
-        self.calendar.after(ASK_AGAIN, lambda: self._ask(target) if neighbour.asked
+        self.calendar.after(ARP_RETRY_NS, lambda: self._resolve(target) if neighbour.unanswered
                             and self.neighbours.get(target) is neighbour else None)
 
     def _learn(self, address: str, mac: bytes) -> None:
         neighbour = self.neighbours.get(address)
         if neighbour is None:
             return
-        neighbour.mac, neighbour.confirmed, neighbour.asked = mac, self.calendar.now, 0
+        neighbour.mac, neighbour.confirmed, neighbour.unanswered = mac, self.calendar.now, 0
         waiting, neighbour.waiting = neighbour.waiting, []
         for packet in waiting:
             self._emit(mac, b"\x08\x00", packet)
@@ -126,15 +129,15 @@ class Host(Port):
     def _emit(self, target: bytes, ethertype: bytes, packet: bytes) -> None:
         self.switch.send(self, Frame((target + self.mac + ethertype + packet).ljust(60, b"\0")))
 
-    # what comes in
+    # Input
 
     def deliver(self, frame: Frame) -> None:
         if frame.ethertype == 0x0806 and len(frame.data) >= 42:
-            self._take_arp(frame.data)
+            self._handle_arp(frame.data)
         elif frame.ethertype == 0x0800 and frame.target == self.mac and len(frame.data) >= 34:
-            self._take_packet(frame.completed().data[14:], frame.source)
+            self._handle_packet(frame.with_checksum().data[14:], frame.source)
 
-    def _take_arp(self, data: bytes) -> None:
+    def _handle_arp(self, data: bytes) -> None:
         operation, mac, sender, _, target = struct.unpack("!H6s4s6s4s", data[20:42])
         sender_ip, target_ip = inet_ntoa(sender), inet_ntoa(target)
         if sender != bytes(4):
@@ -144,13 +147,13 @@ class Host(Port):
         if operation == _ARP_REQUEST and target_ip in self.addresses and sender_ip not in self.addresses:
             self._emit(mac, b"\x08\x06", _arp(_ARP_REPLY, self.mac, target_ip, mac, sender_ip))
 
-    def _take_packet(self, packet: bytes, mac: bytes) -> None:
-        begin, total = (packet[0] & 15) * 4, int.from_bytes(packet[2:4], "big")
-        if packet[0] >> 4 != 4 or checksum(packet[:begin]):
+    def _handle_packet(self, packet: bytes, mac: bytes) -> None:
+        header_length, total = (packet[0] & 15) * 4, int.from_bytes(packet[2:4], "big")
+        if packet[0] >> 4 != 4 or checksum(packet[:header_length]):
             return
         source, target = inet_ntoa(packet[12:16]), inet_ntoa(packet[16:20])
-        # a length of 0: a packet that its sender's card was to cut
-        body = packet[begin:total] if total else packet[begin:]
+        # A length of 0 marks a packet with segmentation offload.
+        body = packet[header_length:total] if total else packet[header_length:]
         if target not in self.addresses:
             return
         neighbour = self.neighbours.get(source)
@@ -158,44 +161,47 @@ class Host(Port):
             neighbour.confirmed = self.calendar.now
         protocol = packet[9]
         if protocol == UDP and len(body) >= 8:
-            self._take_datagram(source, target, body)
+            self._handle_datagram(source, target, body)
         elif protocol == TCP and len(body) >= 20:
             source_port, port = struct.unpack_from("!HH", body)
             if checksum(pseudo_header(source, target, TCP, len(body)) + body):
                 return
-            heard = self.segments.get((target, port, source, source_port))
-            if heard is not None:
-                heard(body)
+            handler = self.segments.get((target, port, source, source_port))
+            if handler is not None:
+                handler(body)
             else:
-                self._refuse(target, port, source, source_port, body)
+                self._send_reset(target, port, source, source_port, body)
         elif protocol == ICMP and body[:1] == b"\x08":
-            answer = b"\0\0\0\0" + body[4:]
-            self.send(target, source, ICMP, answer[:2] + checksum(answer).to_bytes(2, "big") + answer[4:])
+            reply = b"\0\0\0\0" + body[4:]
+            self.send(target, source, ICMP, reply[:2] + checksum(reply).to_bytes(2, "big") + reply[4:])
 
-    def _refuse(self, address: str, port: int, peer: str, peer_port: int, body: bytes) -> None:
-        """Tells the peer that there is no such connection (RFC 9293, 3.10.7.1). A guest that is not told keeps the
-        request of a client that gave up for a minute, and is soon full of them: then it lets nobody in."""
+    def _send_reset(self, address: str, port: int, peer: str, peer_port: int, body: bytes) -> None:
+        """Reset a segment that belongs to no connection (RFC 9293, 3.10.7.1).
+
+        Otherwise a guest keeps each abandoned connection attempt for a minute, fills its backlog, and accepts no more
+        clients.
+        """
         sequence, acknowledged, offset, flags = struct.unpack_from("!IIBB", body, 4)
         if flags & RST:
             return
         if flags & ACK:
             self.send(address, peer, TCP, segment(address, port, peer, peer_port, RST, acknowledged, 0))
         else:
-            ends = sequence + len(body) - (offset >> 4) * 4 + bool(flags & SYN) + bool(flags & FIN)
-            self.send(address, peer, TCP, segment(address, port, peer, peer_port, RST | ACK, 0, ends))
+            next_sequence = sequence + len(body) - (offset >> 4) * 4 + bool(flags & SYN) + bool(flags & FIN)
+            self.send(address, peer, TCP, segment(address, port, peer, peer_port, RST | ACK, 0, next_sequence))
 
-    def _take_datagram(self, source: str, target: str, body: bytes) -> None:
+    def _handle_datagram(self, source: str, target: str, body: bytes) -> None:
         source_port, port, length, value = struct.unpack_from("!HHHH", body)
         if value and checksum(pseudo_header(source, target, UDP, len(body)) + body):
             return
-        heard = self._datagrams.get((target, port))
-        if heard is not None:
-            heard(source, source_port, body[8:length])
+        handler = self._datagrams.get((target, port))
+        if handler is not None:
+            handler(source, source_port, body[8:length])
 
 
 def segment(source: str, source_port: int, target: str, port: int, flags: int, sequence: int, acknowledged: int,
             options: bytes = b"", data: bytes = b"") -> bytes:
-    """A segment of TCP with its checksum; ``options`` fill whole words."""
+    """Return a TCP segment with its checksum. The length of ``options`` must be a multiple of four."""
     body = struct.pack("!HHIIBBHHH", source_port, port, sequence % 2**32, acknowledged % 2**32,
                        5 + len(options) // 4 << 4, flags, 0xFFFF, 0, 0) + options + data
     value = checksum(pseudo_header(source, target, TCP, len(body)) + body)
@@ -203,7 +209,7 @@ def segment(source: str, source_port: int, target: str, port: int, flags: int, s
 
 
 def pseudo_header(source: str, target: str, protocol: int, length: int) -> bytes:
-    """What the checksums of UDP and TCP include beside the packet."""
+    """Return the pseudo header that UDP and TCP checksums cover."""
     return inet_aton(source) + inet_aton(target) + struct.pack("!BBH", 0, protocol, length)
 
 

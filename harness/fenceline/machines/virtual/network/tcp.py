@@ -1,7 +1,7 @@
-"""The client's end of a TCP connection in a virtual world (RFC 9293, as much of it as a client needs).
+"""The client side of a simulated TCP connection: the subset of RFC 9293 that the harness needs.
 
-What is lost is sent again, as by Linux: a SYN after 1, 3, 7 ... s, data after 0.2, 0.6 ... s. What comes out of order
-is thrown away: the other side sends it again. Nothing here has a window to fill, so none is kept.
+Retransmission follows Linux: a SYN after 1, 3, 7 ... s, and data after 0.2, 0.6 ... s. Out-of-order segments are
+discarded, so the peer retransmits them. The harness sends too little to fill a window, so windows are ignored.
 """
 
 from __future__ import annotations
@@ -10,19 +10,23 @@ import errno
 import struct
 from collections.abc import Callable
 
-from fenceline.machines.virtual.host import ACK, FIN, PSH, RST, SYN, TCP, Host, segment
+from fenceline.machines.virtual.network.host import ACK, FIN, PSH, RST, SYN, TCP, Host, segment
 
-_SEGMENT = 1460  # bytes of data: an Ethernet frame's
-_SYN_AGAIN, _DATA_AGAIN = 1_000_000_000, 200_000_000  # ns: TCP_TIMEOUT_INIT, TCP_RTO_MIN of Linux
-_GIVE_UP = 6  # times that something is sent again: net.ipv4.tcp_syn_retries of Linux
+_MSS = 1460  # bytes of data in one Ethernet frame
+_SYN_TIMEOUT_NS, _DATA_TIMEOUT_NS = 1_000_000_000, 200_000_000  # Linux's TCP_TIMEOUT_INIT and TCP_RTO_MIN
+_MAX_RETRIES = 6  # Linux's net.ipv4.tcp_syn_retries
 _WRAP = 1 << 32
 
 
 class Connection:
-    """A connection from ``host`` to ``port`` of ``address``; the SYN leaves when it is made. ``changed`` is called in
-    the calendar's turn whenever there may be something new.
+    """A connection from ``host`` to ``port`` of ``address``. The constructor sends the SYN.
 
-    ``received`` is what came and was not ``read`` yet; ``ended`` that no more will; ``error`` an errno, or 0.
+    ``changed`` is called from a calendar job whenever the state may have changed.
+
+    Attributes:
+        received: Data that has arrived and has not been ``read``.
+        ended: Whether the peer has closed its side.
+        error: An errno, or 0.
     """
 
     def __init__(self, host: Host, address: str, port: int, changed: Callable[[], None]) -> None:
@@ -31,15 +35,15 @@ class Connection:
         self.is_open = self.ended = False
         self.error = 0
         self.received = b""
-        self._unacknowledged = b""  # what was sent, from ``_oldest`` on
-        # as a port is not used again for 28000 connections, what an old one left can't be taken for ours
+        self._unacknowledged = b""  # sent data from the sequence number ``_oldest`` on
+        # A port is reused only after 28,000 connections, so old segments cannot be mistaken for this connection's.
         self._oldest = self._key[1] * 100_003 % _WRAP  # the sequence number of the first byte that is not acknowledged
         self._expected = 0
-        self._tries, self._timer = 0, 0
+        self._retries, self._timer = 0, 0
         self._finished = False
-        host.segments[self._key] = self._segment
+        host.segments[self._key] = self._handle_segment
         self._emit(SYN, self._oldest)
-        self._arm(_SYN_AGAIN)
+        self._arm(_SYN_TIMEOUT_NS)
 
     @property
     def peer(self) -> tuple[str, int]:
@@ -47,30 +51,30 @@ class Connection:
         return self._key[2:]
 
     def send(self, data: bytes) -> int:
-        """Sends ``data``; all of it is taken.
+        """Send all of ``data``, and return its length.
 
         Raises:
-            OSError: the connection does not stand, or not any more.
+            OSError: If the connection is not open.
         """
         if self.error:
             raise OSError(self.error, "the connection was lost")
         if not self.is_open:
             raise OSError(errno.ENOTCONN, "not connected")
         sequence = self._oldest + len(self._unacknowledged)
-        idle = not self._unacknowledged
+        was_idle = not self._unacknowledged
         self._unacknowledged += data
         self._emit_data(data, sequence)
-        if idle:
-            self._tries = 0
-            self._arm(_DATA_AGAIN)
+        if was_idle:
+            self._retries = 0
+            self._arm(_DATA_TIMEOUT_NS)
         return len(data)
 
     def read(self, size: int) -> bytes:
-        """Up to ``size`` bytes of what came; b"" at the end.
+        """Return up to ``size`` received bytes, or b"" at the end.
 
         Raises:
-            BlockingIOError: nothing is there yet.
-            OSError: the connection was lost.
+            BlockingIOError: If no data has arrived.
+            OSError: If the connection was lost.
         """
         if self.received:
             data, self.received = self.received[:size], self.received[size:]
@@ -82,7 +86,7 @@ class Connection:
         return b""
 
     def close(self, resets: bool = True) -> None:
-        """Ends it: by a RST, which leaves nothing at the other side, or by a FIN. May be repeated."""
+        """Close the connection with a RST, which leaves no state at the peer, or with a FIN. Idempotent."""
         if self._finished:
             return
         if self.is_open and not self.error:
@@ -103,30 +107,30 @@ class Connection:
     def _arm(self, delay: int) -> None:
         self._timer += 1
         timer = self._timer
-        self._host.calendar.after(delay << self._tries, lambda: self._again() if timer == self._timer else None)
+        self._host.calendar.after(delay << self._retries, lambda: self._retransmit() if timer == self._timer else None)
 
-    def _again(self) -> None:
-        self._tries += 1
-        if self._tries > _GIVE_UP:
+    def _retransmit(self) -> None:
+        self._retries += 1
+        if self._retries > _MAX_RETRIES:
             self._fail(errno.ETIMEDOUT)
         elif not self.is_open:
             self._emit(SYN, self._oldest)
-            self._arm(_SYN_AGAIN)
+            self._arm(_SYN_TIMEOUT_NS)
         elif self._unacknowledged:
-            self._emit_data(self._unacknowledged[:_SEGMENT], self._oldest)
-            self._arm(_DATA_AGAIN)
+            self._emit_data(self._unacknowledged[:_MSS], self._oldest)
+            self._arm(_DATA_TIMEOUT_NS)
 
     def _emit_data(self, data: bytes, sequence: int) -> None:
-        for begin in range(0, len(data), _SEGMENT):
-            self._emit(PSH | ACK, sequence + begin, data[begin:begin + _SEGMENT])
+        for begin in range(0, len(data), _MSS):
+            self._emit(PSH | ACK, sequence + begin, data[begin:begin + _MSS])
 
     def _emit(self, flags: int, sequence: int, data: bytes = b"") -> None:
         source, source_port, target, port = self._key
-        options = struct.pack("!BBH", 2, 4, _SEGMENT) if flags & SYN else b""
+        options = struct.pack("!BBH", 2, 4, _MSS) if flags & SYN else b""
         self._host.send(source, target, TCP, segment(source, source_port, target, port, flags, sequence,
                                                      self._expected, options, data))
 
-    def _segment(self, body: bytes) -> None:
+    def _handle_segment(self, body: bytes) -> None:
         sequence, acknowledged, offset, flags = struct.unpack_from("!IIBB", body, 4)
         data = body[(offset >> 4) * 4:]
         if not self.is_open:
@@ -138,7 +142,7 @@ class Connection:
                 self._oldest, self._expected = acknowledged, (sequence + 1) % _WRAP
                 self.is_open = True
                 self._timer += 1
-                self._tries = 0
+                self._retries = 0
                 self._emit(ACK, self._oldest)
                 self._changed()
             return
@@ -146,32 +150,32 @@ class Connection:
             if (sequence - self._expected) % _WRAP < 0x10000:
                 self._fail(errno.ECONNRESET)
             return
-        if flags & SYN:  # its SYN-ACK again: our ACK was lost
+        if flags & SYN:  # a repeated SYN-ACK: the ACK was lost
             self._emit(ACK, self._oldest + len(self._unacknowledged))
             return
         self._acknowledge(acknowledged)
-        ahead = (self._expected - sequence) % _WRAP
-        ends = bool(flags & FIN)
-        if not data and not ends:
+        overlap = (self._expected - sequence) % _WRAP
+        has_fin = bool(flags & FIN)
+        if not data and not has_fin:
             return
-        if ahead > len(data) or ahead >= 1 << 31:
-            data, ends = b"", False  # seen already, or something before it is missing
+        if overlap > len(data) or overlap >= 1 << 31:
+            data, has_fin = b"", False  # a duplicate, or an earlier segment is missing
         else:
-            data = data[ahead:]
+            data = data[overlap:]
             self.received += data
-            self._expected = (self._expected + len(data) + ends) % _WRAP
-            self.ended = self.ended or ends
+            self._expected = (self._expected + len(data) + has_fin) % _WRAP
+            self.ended = self.ended or has_fin
         self._emit(ACK, self._oldest + len(self._unacknowledged))
-        if data or ends:
+        if data or has_fin:
             self._changed()
 
     def _acknowledge(self, acknowledged: int) -> None:
-        gained = (acknowledged - self._oldest) % _WRAP
-        if 0 < gained <= len(self._unacknowledged):
-            self._unacknowledged = self._unacknowledged[gained:]
+        newly_acknowledged = (acknowledged - self._oldest) % _WRAP
+        if 0 < newly_acknowledged <= len(self._unacknowledged):
+            self._unacknowledged = self._unacknowledged[newly_acknowledged:]
             self._oldest = acknowledged
-            self._tries = 0
+            self._retries = 0
             if self._unacknowledged:
-                self._arm(_DATA_AGAIN)
+                self._arm(_DATA_TIMEOUT_NS)
             else:
                 self._timer += 1

@@ -1,0 +1,164 @@
+"""The calendar's side of User-Mode Linux's time-travel protocol (``time-travel=ext:NUMBER:SOCKET``).
+
+This is the shared-memory variant, defined in include/uapi/linux/um_timetravel.h of Linux 6.11 or later. Each kernel has
+its own shared memory and believes that it is the only client, so several can run in parallel, each at its own time.
+Times are virtual nanoseconds since the simulation began.
+"""
+
+from __future__ import annotations
+
+import mmap
+import os
+import socket
+import struct
+from collections.abc import Callable, Iterable
+
+from fenceline.core.errors import MachineError
+
+# enum um_timetravel_ops
+ACK, START, REQUEST, WAIT, GET, UPDATE, RUN, FREE_UNTIL, GET_TOD, BROADCAST = range(10)
+MESSAGE = struct.Struct("<IIQ")  # struct um_timetravel_msg: op, seq, time
+# struct um_timetravel_schedshm: the header's 8-byte words, the running client's 2-byte id, then the clients
+_VERSION = 2
+FREE_UNTIL_WORD, NOW_WORD, _RUNNING_HALF = 1, 2, 12
+_HEADER_BYTES, _CLIENT_BYTES = 4096, 128
+_CALENDAR, _KERNEL, _CLIENTS = 0, 1, 2  # two client ids, and the number of clients
+_FLAGS_WORD = (_HEADER_BYTES + _CLIENT_BYTES * _KERNEL) // 8
+_REQUESTED_TIME_WORD = _FLAGS_WORD + 1
+_SLOWNESS_WORD = _FLAGS_WORD + 8  # the cost factor for work in thousandths; 0 means 1000 (kernel patch 0001)
+BUSY_UNTIL_WORD = _FLAGS_WORD + 9  # how far a busy machine may run (kernel patch 0012)
+_WANTS_RUN = 1 << 32  # UM_TIMETRAVEL_SCHEDSHM_FLAGS_REQ_RUN in the word of capabilities and flags
+_CAN_SHARE = 1  # UM_TIMETRAVEL_SCHEDSHM_CAP_TIME_SHARE
+NEVER = 1 << 62  # later than any event; a machine that sleeps without a timer requests 2**63 - 1
+
+Job = Callable[[], None]
+
+
+class TimeTravelClient:
+    """One kernel as the calendar sees it, from its START message until it exits.
+
+    Args:
+        number: The NUMBER on its command line.
+        began: The time of its START.
+        epoch: The time of day in ns at which the simulation began.
+        ended: Called if it exits by itself.
+    """
+
+    def __init__(self, number: int, name: str, connection: socket.socket, began: int, epoch: int, ended: Job) -> None:
+        self.number, self.name, self.connection, self.ended = number, name, connection, ended
+        # times in messages, unlike those in shared memory, count from ``began``
+        self.began, self._epoch = began, epoch
+        self.is_alive = True
+        self.is_waiting = self.is_paused = self.has_hung_up = self.had_cpu_burst = False
+        self.local = began  # its own time, which may be ahead of the calendar
+        self.earliest = 0  # the end of its last pause; it does not run earlier
+        self.runs = 0
+        self.rank = 0  # its order among machines that are due at the same instant
+        self.deferred_jobs: list[tuple[int, Job]] = []  # (time, job) scheduled during the current turn
+        self.interrupts: list[Job] = []  # to deliver at its next turn
+        #: Returns host pids: first the kernel's, then those that run its programs.
+        self.processes: Callable[[], Iterable[int]] = tuple
+        self._rest = b""
+        size = _HEADER_BYTES + _CLIENT_BYTES * _CLIENTS
+        self._memfd = os.memfd_create("fenceline-calendar", os.MFD_CLOEXEC)
+        os.ftruncate(self._memfd, size)
+        self._memory = mmap.mmap(self._memfd, size)
+        struct.pack_into("<II", self._memory, 0, _VERSION, size)
+        struct.pack_into("<HH", self._memory, 2 * _RUNNING_HALF, _CALENDAR, _CLIENTS)
+        # With this capability, an interrupted machine writes its requested time to memory instead of sending a message.
+        struct.pack_into("<I", self._memory, _HEADER_BYTES + _CLIENT_BYTES * _CALENDAR, _CAN_SHARE)
+        self.words = memoryview(self._memory).cast("Q")
+        self._halves = memoryview(self._memory).cast("H")
+
+    def requested_time(self) -> int:
+        """Return when the machine wants to run next, or ``NEVER`` if it does not or is paused."""
+        words = self.words
+        if self.is_paused or not words[_FLAGS_WORD] & _WANTS_RUN:
+            return NEVER
+        return max(words[_REQUESTED_TIME_WORD], self.earliest)
+
+    def slow(self, slowness: float) -> None:
+        """Multiply the cost of all further work by ``slowness``."""
+        self.words[_SLOWNESS_WORD] = max(1, round(slowness * 1000))
+
+    def interrupt(self, when: int, send_message: Job) -> None:
+        """Call ``send_message`` at ``when``, or at the machine's own time if that is later."""
+        self.words[NOW_WORD] = max(when, self.local)
+        send_message()
+
+    def begin_turn(self, when: int, free_until: int, busy_until: int) -> None:
+        """Set the time to ``when``. The machine may run until ``free_until``, or until ``busy_until`` while it is busy.
+        """
+        words = self.words
+        words[NOW_WORD], words[FREE_UNTIL_WORD], words[BUSY_UNTIL_WORD] = when, free_until, busy_until
+        self._halves[_RUNNING_HALF] = _KERNEL
+        self.is_waiting = False
+
+    def acknowledge_start(self, seq: int) -> None:
+        """Acknowledge the START message ``seq``, which lets the kernel run."""
+        # Always send both descriptors, or the kernel uses uninitialized numbers from its stack.
+        with open(os.devnull, "wb") as log:
+            socket.send_fds(self.connection, [MESSAGE.pack(ACK, seq, _KERNEL)], [self._memfd, log.fileno()])
+
+    def run(self) -> None:
+        """Reply to the kernel's WAIT with RUN."""
+        self.runs += 1
+        self._send(RUN, self.runs & 0xFFFFFFFF, self.words[NOW_WORD] - self.began)
+
+    def end_turn(self) -> None:
+        """Record that the kernel is waiting again, or has exited."""
+        self.local = self.words[NOW_WORD]
+        self._halves[_RUNNING_HALF] = _CALENDAR
+
+    def receive(self) -> None:
+        """Read and handle the kernel's messages. Raise MachineError for an unknown message."""
+        try:
+            data = self.connection.recv(4096)
+        except ConnectionError:
+            data = b""
+        if len(data) == MESSAGE.size and data[0] == WAIT and not self._rest:  # fast path for nearly all messages
+            self.is_waiting = True
+            return
+        if not data:
+            self.is_waiting = self.has_hung_up = True
+            return
+        data = self._rest + data
+        complete_length = len(data) - len(data) % MESSAGE.size
+        self._rest = data[complete_length:]
+        for op, seq, value in MESSAGE.iter_unpack(data[:complete_length]):
+            self._message(op, seq, value)
+
+    def close(self) -> None:
+        """Release the connection and the shared memory after a power-off."""
+        self.is_alive = False
+        self.connection.close()
+        self.words.release()
+        self._halves.release()
+        self._memory.close()
+        os.close(self._memfd)
+
+    def _message(self, op: int, seq: int, value: int) -> None:
+        words, reply = self.words, 0
+        if op == ACK:
+            return
+        if op == WAIT:  # the one message that has no ACK when memory is shared
+            self.is_waiting = True
+            return
+        if op == REQUEST:
+            words[_REQUESTED_TIME_WORD] = min(value + self.began, NEVER)
+            words[_FLAGS_WORD] |= _WANTS_RUN
+        elif op == GET:
+            reply = words[NOW_WORD] - self.began
+        elif op == UPDATE:
+            words[NOW_WORD] = value + self.began
+        elif op == GET_TOD:
+            reply = self._epoch + words[NOW_WORD]
+        elif op != BROADCAST:
+            raise MachineError(f"machine {self.name} sent the calendar a message that no kernel sends: op {op}")
+        self._send(ACK, seq, reply)
+
+    def _send(self, op: int, seq: int, value: int) -> None:
+        try:
+            self.connection.sendall(MESSAGE.pack(op, seq, value))
+        except ConnectionError:
+            return  # it has just exited; the next read sees the closed connection

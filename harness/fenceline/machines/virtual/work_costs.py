@@ -1,0 +1,47 @@
+"""The virtual time that work costs. Without these costs a simulated CPU is infinitely fast, and only waiting takes
+time.
+
+The costs are boot parameters of the kernel (``kernel/patches``, 0001), which charges them where the work is done, so
+they are the same in every run. A node's ``slowness`` multiplies them.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, fields
+
+
+@dataclass(frozen=True)
+class WorkCosts:
+    """The cost of each operation in virtual ns.
+
+    Attributes:
+        syscall: A system call.
+        clock: Reading the clock.
+        fork: A new address space by fork.
+        exec: A new address space by exec.
+        fault: A page fault.
+        block: Reading or writing 4 KiB on a disk.
+        packet: Receiving a packet.
+    """
+
+    syscall: int
+    clock: int
+    fork: int = 0
+    exec: int = 0
+    fault: int = 0
+    block: int = 0
+    packet: int = 0
+
+    def arguments(self) -> list[str]:
+        """Return the costs as kernel parameters."""
+        return [f"tt_{field.name}_cost={cost_ns}" for field in fields(self) if (cost_ns := getattr(self, field.name))]
+
+
+#: The values of a topology's ``work`` key. "free" charges just enough for a library that busy-waits for a timer (libqb)
+#: to make progress. "server" is calibrated with benchmarks/work.py, so that failovers take as long as on the uml
+#: driver.
+PROFILES = {
+    "free": WorkCosts(syscall=10_000, clock=1_000),
+    "server": WorkCosts(syscall=4_170, clock=1_000, fork=2_340_000, exec=1_090_000, fault=9_300, block=5_000,
+                   packet=1_600),
+}
