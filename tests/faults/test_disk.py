@@ -24,7 +24,7 @@ class Disk:
     many writes the device and the disk below have ended, call by call."""
 
     def __init__(self, session):
-        self.table, self.reads, self.writes, self.took = FREE, True, True, 0.001
+        self.table, self.reads, self.writes, self.explains_stop = FREE, True, True, 0.001
         self.counts = ["10\n5\n"]
         session.answer = self.answer
         session.wait = lambda within: 0.0
@@ -34,7 +34,7 @@ class Disk:
         if script.count("dmsetup") == 1 and "table" in script:
             return 0, self.table
         if "of=/dev/null" in script:
-            return 0, f"{0 if self.reads else 1} {int(self.took * 1e9)}\n"
+            return 0, f"{0 if self.reads else 1} {int(self.explains_stop * 1e9)}\n"
         if "bs=512" in script:
             return 0, f"{0 if self.writes else 1}\n"
         if "/stat" in script:
@@ -63,10 +63,10 @@ def test_errors_are_confirmed_by_what_passes_and_what_fails(cluster, disk, what,
 
 def test_a_delay_is_measured(cluster, disk):
     fault = make_fault("disk-delay", lun="www", delay="300ms")
-    disk.took = 0.29
+    disk.explains_stop = 0.29
     with pytest.raises(FaultError, match="was read in 0.290 s$"):
         fault.confirm(cluster, 0)
-    disk.took = 0.301
+    disk.explains_stop = 0.301
     assert fault.confirm(cluster, 0) == {"read_s": 0.301}
     disk.reads = False
     with pytest.raises(FaultError, match="not well"):

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from fenceline.judge.timeline.history import build_history
-from fenceline.judge.settling import open_matters
+from fenceline.judge.pending import pending_items
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -102,7 +102,7 @@ def test_between_two_faults_it_is_owed_only_where_all_was_well(what, log):
 def test_a_scenario_waits_for_it():
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
-        return [matter.what for matter in open_matters(build_history(events, log.topology), ns(at))]
+        return [matter.description for matter in pending_items(build_history(events, log.topology), ns(at))]
 
     log = relieved().ticks(30, 90, A, B)
     assert f"the return of web to {A}" in awaited(log, 40)

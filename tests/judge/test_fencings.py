@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import build_history
-from fenceline.judge.causes import Causes, answer_s
+from fenceline.judge.exemptions.causes import Causes, reaction_time_s
 from fenceline.judge.exemptions.survivability import unfenceable_nodes
 from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import fence_device_delayed, sbd_disks_lost
@@ -244,9 +244,9 @@ def test_a_majority_that_is_off_leaves_nobody_to_go_on():
 
 def test_the_time_to_answer_is_the_topologys_own():
     quick, slow = load_topology("web-iscsi"), load_topology("web-iscsi-sbd")
-    assert answer_s(quick) == pytest.approx(1 + 1.2 + 4 + 10)
-    assert answer_s(slow) >= answer_s(quick) - 4 + slow.fencing.sbd.watchdog_timeout + slow.fencing.sbd.message_wait
-    assert answer_s(load_topology("web-nfs-heartbeat")) > answer_s(load_topology("lvs-keepalived"))
+    assert reaction_time_s(quick) == pytest.approx(1 + 1.2 + 4 + 10)
+    assert reaction_time_s(slow) >= reaction_time_s(quick) - 4 + slow.fencing.sbd.watchdog_timeout + slow.fencing.sbd.message_wait
+    assert reaction_time_s(load_topology("web-nfs-heartbeat")) > reaction_time_s(load_topology("lvs-keepalived"))
 
 
 def test_what_the_loss_of_most_pills_costs_comes_with_the_disk_that_leaves_too_few():

@@ -8,7 +8,7 @@ from fenceline.faults import make_fault
 from fenceline.judge import build_history, is_survivable
 from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
 from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.judge.settling import open_matters
+from fenceline.judge.pending import pending_items
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -487,7 +487,7 @@ def test_a_service_that_no_client_can_ask_has_its_budget_too(back, end, verdict)
     finding = log.check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     history = build_history(log.events, log.topology)
-    assert bool(open_matters(history, history.end_ns)) is (verdict is UNKNOWN)
+    assert bool(pending_items(history, history.end_ns)) is (verdict is UNKNOWN)
 
 
 @pytest.mark.parametrize(("cost", "verdict"), [

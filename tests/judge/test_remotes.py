@@ -6,7 +6,7 @@ from fenceline.faults import make_fault
 from fenceline.judge import build_history
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.judge.settling import open_matters
+from fenceline.judge.pending import pending_items
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -50,7 +50,7 @@ def test_who_may_be_fenced(what, build, may_be_fenced):
 def test_a_connection_that_has_to_move_in_vain_is_waited_for(build, is_open):
     """Seen: PASS, and a minute later the remote node would have been shot."""
     history = build_history(build().events, load_topology("web-remote"))
-    due = [matter.due_ns for matter in open_matters(history, ns(55)) if "has to move" in matter.what]
+    due = [matter.due_ns for matter in pending_items(history, ns(55)) if "has to move" in matter.description]
     assert due == ([ns(140.02)] if is_open else [])
 
 
@@ -66,7 +66,7 @@ def test_a_connection_that_has_to_move_in_vain_is_waited_for(build, is_open):
 def test_a_connection_that_nobody_has_is_waited_for(what, build, is_open):
     """Seen: a firewall on a member, which no fault knows of; the remote node was shot after 110 s."""
     history = build_history(build().events, load_topology("web-remote"))
-    due = [matter.due_ns for matter in open_matters(history, ns(55)) if "nobody has" in matter.what]
+    due = [matter.due_ns for matter in pending_items(history, ns(55)) if "nobody has" in matter.description]
     assert due == ([ns(140.02)] if is_open else [])
 
 
@@ -167,6 +167,6 @@ def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
 ], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
 def test_a_service_has_to_leave_a_remote_node_that_is_off_once_that_is_given_up(given_up, verdict):
-    night = Night(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
+    night = Night(load_topology("web-remote"), web=REMOTE).occurrence(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
     finding = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).recovered_s(40).check("standby takes over")
     assert finding.verdict is verdict, finding.reason

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.judge import build_history
 from fenceline.judge.timeline.outages import routed_outages
-from fenceline.judge.settling import open_matters
+from fenceline.judge.pending import pending_items
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, green, ns, topology
@@ -104,8 +104,8 @@ def test_what_the_host_took_leaves_it_open_and_excuses_no_more():
 def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
     def waits(log, now=31):
         history = build_history(log.events, log.topology)
-        return [(matter.what, round((matter.due_ns - history.start_ns) / 1e9))
-                for matter in open_matters(history, ns(now)) if "router" in matter.what]
+        return [(matter.description, round((matter.due_ns - history.start_ns) / 1e9))
+                for matter in pending_items(history, ns(now)) if "router" in matter.description]
     assert waits(moved(30).routed_replies(10, 30, None)) == [("web, which does not answer clients behind a router", 41)]
     assert waits(moved(30).routed_replies(10, 15, None).routed_replies(15.2, 60, B)) == []
     assert waits(moved(30).routed_replies(10, 60, None), 42) == []
@@ -117,5 +117,5 @@ def test_a_log_that_was_waited_for_until_an_outage_was_due_decides_it():
     """Seen: UNKNOWN, 30.2 s with an error of 0.25 s and a budget of 30 s."""
     log = moved(30).routed_replies(10, 60, None)
     history = build_history(log.events, log.topology)
-    due_s = [matter.due_ns - history.start_ns for matter in open_matters(history, ns(31))][0] / 1e9
+    due_s = [matter.due_ns - history.start_ns for matter in pending_items(history, ns(31))][0] / 1e9
     assert moved(30).routed_replies(10, due_s, None).end(due_s).check(CHECK).verdict is FAIL

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.timeline.history import build_history
-from fenceline.judge.settling import Matter, detection_s, open_matters, tells
+from fenceline.judge.pending import PendingItem, detection_s, pending_items, may_change_pending
 from fenceline.model.load import load_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology
 
@@ -16,8 +16,8 @@ APART = [("heartbeat", A, B), ("heartbeat", B, A)]
 def matters(log: Log, at: float) -> list[tuple[str, float]]:
     """What is open at ``at`` s, and by when it is due (s), in the log up to then."""
     events = [event for event in log.events if event.t_ns <= ns(at) and event.kind != "scenario.end"]
-    return [(matter.what, round((matter.due_ns - ns(0)) / 1e9, 2))
-            for matter in open_matters(build_history(events, log.topology), ns(at))]
+    return [(matter.description, round((matter.due_ns - ns(0)) / 1e9, 2))
+            for matter in pending_items(build_history(events, log.topology), ns(at))]
 
 
 def base(about=None) -> Log:
@@ -206,5 +206,5 @@ def test_what_tells_that_it_is_worth_looking_again():
     always = {"power.on", "power.off", "mount", "address", "listen", "quorum", "agent.start", "bmc.request", "bmc.done",
               "fault.healed"}
     for service, kinds in ((None, always), ("another", always), ("web", {*always, "reply"})):
-        waited = [Matter("what is waited for", ns(9), service)]
-        assert {kind for kind, event in events.items() if tells(event, waited)} == kinds
+        waited = [PendingItem("what is waited for", ns(9), service)]
+        assert {kind for kind, event in events.items() if may_change_pending(event, waited)} == kinds

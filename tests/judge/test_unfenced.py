@@ -9,8 +9,8 @@ import pytest
 from fenceline.faults.commands import FencingOff
 from fenceline.faults.cluster_software import ComponentStop
 from fenceline.judge.timeline.history import build_history
-from fenceline.judge.settling import open_matters
-from fenceline.judge.unfenced import unfenced
+from fenceline.judge.pending import pending_items
+from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
@@ -87,7 +87,7 @@ def test_while_fencing_is_switched_off_nobody_is_fenced():
     log, about = without_standby(), topology(3)
     log.fault(3, "fencing-off", id=2, cost=FencingOff().costs(about))
     assert log.end(100).check(NAME).verdict is PASS
-    assert not open_matters(build_history([event for event in log.events if event.t_ns < ns(50)], about), ns(50))
+    assert not pending_items(build_history([event for event in log.events if event.t_ns < ns(50)], about), ns(50))
 
 
 def test_who_had_stopped_its_resource_manager_in_order_is_not_fenced():
@@ -154,7 +154,7 @@ def test_a_cable_that_comes_and_goes_for_hours_is_judged_in_no_time():
         log.parted(second, (A, B)).parted(second + 1, (A, B, C))
     history = build_history(log.end(6100).events, log.topology)
     began = time.process_time()
-    assert not list(unfenced(history))
+    assert not list(unfenced_losses(history))
     assert time.process_time() - began < 2  # it was 26 s
 
 
@@ -190,8 +190,8 @@ def test_a_scenario_waits_for_it():
     """... and closes its log when the time for it is over, or it was fenced."""
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
-        return [matter.what for matter in open_matters(build_history(events, log.topology), ns(at))
-                if matter.what.startswith("the fencing")]
+        return [matter.description for matter in pending_items(build_history(events, log.topology), ns(at))
+                if matter.description.startswith("the fencing")]
 
     log = without_standby().ticks(6, 100, A)
     assert awaited(log, 30) == [f"the fencing of {C}, which {A} misses", f"the fencing of {C}, which {B} misses"]

@@ -11,7 +11,7 @@ from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.faults import make_fault
 from fenceline.judge.timeline.history import build_history
-from fenceline.judge.settling import Matter
+from fenceline.judge.pending import PendingItem
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.impact import Impact
@@ -96,8 +96,8 @@ def test_it_is_not_waited_beyond_the_budget(stage, kinds):
 def test_the_log_goes_on_beyond_what_was_due_by_a_clock_that_is_exact(monkeypatch):
     """Seen in virtual time: it ended in the nanosecond in which a failback was due, and that "may yet" come."""
     clock, due_ns = VirtualClock(), 30 * SECOND
-    monkeypatch.setattr("fenceline.scenario.ending.open_matters",
-                        lambda _, now_ns: [Matter("the return of web", due_ns)] if due_ns > now_ns else [])
+    monkeypatch.setattr("fenceline.scenario.ending.pending_items",
+                        lambda _, now_ns: [PendingItem("the return of web", due_ns)] if due_ns > now_ns else [])
     try:
         log = EventLog(clock=clock)
         settle(log, topology(), lambda _: None)
@@ -175,8 +175,8 @@ def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
 def test_the_cluster_is_asked_until_what_only_it_can_tell_has_settled(stage, monkeypatch):
     """Who has the connection to a remote node: no event tells that it is there again."""
     begun, asked = stage.clock.now(), []
-    monkeypatch.setattr("fenceline.scenario.ending.open_matters", lambda history, now_ns: [
-        Matter("the connection", now_ns + 10 ** 11)] if stage.clock.now() - begun < 5 else [])
+    monkeypatch.setattr("fenceline.scenario.ending.pending_items", lambda history, now_ns: [
+        PendingItem("the connection", now_ns + 10 ** 11)] if stage.clock.now() - begun < 5 else [])
     assert settle(stage.run.log, stage.cluster.topology, stage.say, query_state=lambda: asked.append(1)) < 10
     assert len(asked) > 2
 

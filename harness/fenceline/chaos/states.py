@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.faults.base import affected_part_of
-from fenceline.judge.exclusive import CUTTING
+from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.history import resource_key
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
@@ -79,9 +79,9 @@ class StateTracker:
             membership = bool(data.get("quorate")), frozenset(data.get("members") or ())
             if self._quorum.get(node) != membership:
                 self._quorum[node], self._changed_ns = membership, event.t_ns
-        elif kind == "bmc.request" and data.get("action") in CUTTING and node is not None:
+        elif kind == "bmc.request" and data.get("action") in POWER_CUT_ACTIONS and node is not None:
             self._fencing_since_ns[node] = event.t_ns
-        elif kind == "bmc.done" and data.get("action") in CUTTING and self._power.get(node) == "off":
+        elif kind == "bmc.done" and data.get("action") in POWER_CUT_ACTIONS and self._power.get(node) == "off":
             self._fencing_since_ns.pop(node, None)  # It was already off, so no power event will follow.
         elif kind == "agent.start" and node is not None:
             self._forget(node)

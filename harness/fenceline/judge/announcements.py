@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.causes import outsiders
+from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import CLEAN_GAP_NS, TRUSTED_LATE_NS, Tally
 from fenceline.judge.timeline.history import Edge, Ended, History, Interval
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
-from fenceline.judge.liveness import slowdown
+from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
@@ -37,7 +37,7 @@ def announces(history: History) -> CheckResult:
     Not judged of one that gave it up or stopped before that, or whose cable was out; UNKNOWN where nobody watched its
     cable, or the log ends too early.
     """
-    tally = Tally("new owner announces itself", outsiders(history))
+    tally = Tally("new owner announces itself", manual_change_spans(history))
     slowest: tuple[float, str] | None = None
     takeovers = 0
     for ip, before, now in _takeovers(history):

@@ -7,7 +7,7 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import Ended, History
 from fenceline.judge.ledger import without_records
-from fenceline.judge.losses import Loss, losses, was_member
+from fenceline.judge.timeline.node_losses import Loss, member_losses, was_member
 from fenceline.judge.registry import invariant
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
@@ -23,7 +23,7 @@ def cluster_fs_losses(history: History) -> list[tuple[str, Loss]]:
     for name, service in history.topology.services.items():
         part = service.filesystem
         if part is not None and part.mountpoint in history.topology.cluster_mountpoints:
-            found += [(name, loss) for loss in losses(history)
+            found += [(name, loss) for loss in member_losses(history)
                       if _had_mounted(history, part.mountpoint, loss.lost, loss.seen)]
     return sorted(found, key=lambda one: one[1].seen.t_ns)
 

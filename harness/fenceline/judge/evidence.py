@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.causes import Causes
+from fenceline.judge.exemptions.causes import Causes
 from fenceline.judge.timeline.fault_records import scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
 from fenceline.judge.check_results import Tally
 from fenceline.judge.healthy import healthy_cluster_fences_nobody
@@ -172,7 +172,7 @@ def _judge_silences(history: History, tally: Tally, causes: Causes) -> None:
             begin_ns = last_heard_ns.get(node, event.t_ns)
             if (event.t_ns - begin_ns > SILENCE_NS
                     and event.t_ns - begin_ns - _thinned_ns(history, "nodes", node, begin_ns, event.t_ns) > SILENCE_NS
-                    and not any(causes.took(node, ns) for ns in (begin_ns + SECOND, event.t_ns))):
+                    and not any(causes.explains_stop(node, ns) for ns in (begin_ns + SECOND, event.t_ns))):
                 tally.add(Verdict.UNKNOWN, begin_ns, f"the agent of {node} was silent for {(event.t_ns - begin_ns) / SECOND:.1f} s from {history.at(begin_ns)} while its machine was running: its resources at that time are unknown", event)
             last_heard_ns[node] = event.t_ns
 
@@ -201,7 +201,7 @@ def _judge_power(history: History, tally: Tally, node: str, causes: Causes) -> N
                 event.t_ns <= history.end_ns and (fault_ns is None or event.t_ns < fault_ns)):
             tally.add(Verdict.BROKEN, event.t_ns, f"the machine {node} stopped by itself at "
                       f"{history.at(event.t_ns)}, before any fault", event)
-        elif why in ("crash", "panic") and event.t_ns <= history.end_ns and not causes.took(node, event.t_ns):
+        elif why in ("crash", "panic") and event.t_ns <= history.end_ns and not causes.explains_stop(node, event.t_ns):
             tally.add(Verdict.BROKEN, event.t_ns, f"the machine {node} stopped by itself at {history.at(event.t_ns)} ({why}), and no fault explains that", event)
         until_ns = history.log_end_ns if interval.end is None else interval.end.earliest_ns - 1
         late_event = next((other for other in history.between(event.t_ns + PIPE_DRAIN_NS + 1, until_ns)

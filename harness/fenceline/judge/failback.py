@@ -7,15 +7,15 @@ from dataclasses import dataclass
 from itertools import product
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.agreed import expected_outages, whole_again_ns
-from fenceline.judge.causes import outsiders
+from fenceline.judge.exemptions.expected_outages import expected_outages, recovered_ns
+from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.exemptions.survivability import spans_nodes
 from fenceline.judge.check_results import Tally
-from fenceline.judge.fit import stands_alone
+from fenceline.judge.exemptions.eligibility import is_independent
 from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import judge_overrun
 from fenceline.judge.timeline.impairment import impairment_timeline, impairments_during
-from fenceline.judge.liveness import slowdown
+from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.ownership import interruptions, owner_at
 from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems
@@ -47,7 +47,7 @@ class Stay:
 def goes_back(history: History) -> CheckResult:
     """Once the faults are healed, nothing has failed and every member is there, a service with ``failback: true`` goes
     back to the node that it prefers."""
-    tally = Tally("failback", outsiders(history))
+    tally = Tally("failback", manual_change_spans(history))
     names = _going_back(history.topology)
     times = _whole_times(history) if names else []
     if not times:
@@ -93,7 +93,7 @@ def _whole_times(history: History) -> list[tuple[int, int]]:
     """From when until when (ns) the cluster was whole after a fault, and nothing new began: as it was found at the end,
     and before that as it told itself, while no fault cost it anything."""
     when, found = impairment_timeline(history), []
-    whole_ns, first_ns = whole_again_ns(history), history.first_fault_ns()
+    whole_ns, first_ns = recovered_ns(history), history.first_fault_ns()
     since_ns: int | None = None
     for event in history.events_of("state", "fault.begin", "healing", "whole"):
         # what failed on a node keeps a service away from it until that is cleaned up; who has read no configuration yet
@@ -124,7 +124,7 @@ def _goes_back(topology: Topology, name: str) -> bool:
     """Whether its failover domain alone has the service ``name`` go back."""
     stack, service = topology.stack, topology.services[name]
     return (service.domain.failback and stack.failback_s is not None and "resource-stickiness" not in service.meta
-            and stands_alone(topology, name)
+            and is_independent(topology, name)
             # where the replica is promoted is decided first
             and not (stack.manages_resources and spans_nodes(topology, name)))
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from itertools import combinations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.causes import outsiders
+from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
 from fenceline.judge.timeline.history import History, Interval, Key, describe_start, resource_keys
 from fenceline.judge.registry import invariant
@@ -24,7 +24,7 @@ def start_order(history: History) -> CheckResult:
 
     A part that is mended in place while later ones run was there when those started, and is no violation.
     """
-    tally = Tally("start order", outsiders(history))
+    tally = Tally("start order", manual_change_spans(history))
     started = 0
     for name, keys in _groups(history):
         for index, key in enumerate(keys):
@@ -58,7 +58,7 @@ def _judge_order(history: History, tally: Tally, service: str, late: Interval, n
          violated_when="for a second or more one node had only one part of a group and another only another")
 def group_together(history: History) -> CheckResult:
     """The parts of a group are on one node: never does one node have only the one, and another only the other."""
-    tally = Tally("group together", outsiders(history))
+    tally = Tally("group together", manual_change_spans(history))
     judged = []
     for name, keys in _groups(history):
         if history.topology.services[name].active == "all":

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from fenceline.judge.exclusive import CUTTING
-from fenceline.judge.fencings import fencings
+from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
+from fenceline.judge.invariants.fencing_causes import fencings
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History, describe_start
 from fenceline.judge.registry import invariant
@@ -39,8 +39,8 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
 
     for one in fencings(history):
         # what was begun before the fault (a pill was written) is no answer to it
-        if before_faults(one.asked_ns) and not one.off:
-            when = "before any fault" if one.asked_ns > begin_ns else "while the cluster formed"
+        if before_faults(one.requested_ns) and not one.was_off:
+            when = "before any fault" if one.requested_ns > begin_ns else "while the cluster formed"
             add(one.at_ns, f"{one.node} was fenced at {history.at(one.at_ns)}, {when}", *one.events[-1:])
     for event in history.events_of("power.off"):
         if is_self_shutdown(event) and healthy(event.t_ns):
@@ -48,7 +48,7 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {did} at {history.at(event.t_ns)}, told to from "
                       "inside: nobody here had asked for it", event)
     for event in history.events_of("bmc.request"):
-        if event.data.get("action") in CUTTING and healthy(event.t_ns):
+        if event.data.get("action") in POWER_CUT_ACTIONS and healthy(event.t_ns):
             add(event.t_ns, f"{event.data.get('from', 'somebody')} asked the fencing device of {event.node} for "
                 f"\"{event.data['action']}\" at {history.at(event.t_ns)}, before any fault", event)
     for key, intervals in (*history.intervals_by_key("mount"), *history.intervals_by_key("address")):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.judge.exclusive import exclusive_ports, live_pieces, pairs
+from fenceline.judge.invariants.exclusive_access import exclusive_ports, running_pieces, overlap_candidates
 from fenceline.judge.check_results import Tally, check_overlap
 from fenceline.judge.timeline.history import History
 from fenceline.judge.registry import invariant
@@ -25,9 +25,9 @@ def one_instance(history: History) -> CheckResult:
     for key, intervals in history.intervals_by_key("listen"):
         if key[1] not in owned:
             continue
-        live = live_pieces(history, (interval for interval in usable(history, key, intervals)
+        live = running_pieces(history, (interval for interval in usable(history, key, intervals)
                                      if interval.node in members))
-        for one, other in pairs(live):
+        for one, other in overlap_candidates(live):
             verdict, at_ns = check_overlap(one, other)
             if verdict is not Verdict.PASS:
                 word = "ran" if verdict is Verdict.FAIL else "may have run"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.causes import Causes, outsiders
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
@@ -20,7 +20,7 @@ def stops_when_told(history: History) -> CheckResult:
     """A cluster that is well stops in order when it is told to: what can't stop on a member gets that one fenced. Not
     judged where another fault was in force, or just over, nor of a cluster's own configuration, whose agents may have
     longer."""
-    tally = Tally("stops when told", outsiders(history))
+    tally = Tally("stops when told", manual_change_spans(history))
     for record in left_undone(history):
         begin_ns, end_ns = record.begin.t_ns, record.given_up_ns or history.log_end_ns
         seconds = (end_ns - begin_ns) / SECOND
@@ -36,7 +36,7 @@ def left_undone(history: History) -> list[FaultRecord]:
     undone = [record for record in fault_records(history) if record.given_up_ns is not None]
     if not undone or history.topology.stack.runs_own_configuration:
         return []
-    others = [cause for cause in Causes(history).faults if cause.cost != Impact()]
+    others = [cause for cause in Causes(history).faults if cause.impact != Impact()]
     return [record for record in undone if not any(
         cause.record.id != record.id and cause.begin_ns <= record.given_up_ns and cause.until_ns >= record.begin.t_ns
         for cause in others)]

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.causes import Causes, outsiders
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.check_results import Tally, is_after, check_overlap
-from fenceline.judge.fit import is_free, judge_preference
+from fenceline.judge.exemptions.eligibility import is_placed_by_domain, judge_preference
 from fenceline.judge.timeline.history import BASELINE_NS, Ended, History, Interval, describe_start, resource_keys
 from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.judge.registry import invariant
@@ -31,7 +31,7 @@ def placement(history: History) -> CheckResult:
     ``restricted``, and of several nodes that could run it to the one that it prefers. A service is where its first part
     that shows is; it has started when its last one is there.
     """
-    tally = Tally("placement", outsiders(history))
+    tally = Tally("placement", manual_change_spans(history))
     judged, when, causes = [], impairment_timeline(history), Causes(history)
     for name, service in history.topology.services.items():
         for bond, judge in (("after", _judge_order), ("apart_from", _judge_apart), ("colocated_with", _judge_beside)):
@@ -44,7 +44,7 @@ def placement(history: History) -> CheckResult:
         if service.domain.restricted and service.domain.nodes:
             judged.append(f"{name} on {', '.join(service.domain.nodes)} only")
             _judge_domain(history, tally, name)
-        if is_free(history, name):
+        if is_placed_by_domain(history, name):
             judged.append(f"{name} where its failover domain prefers it")
             judge_preference(history, tally, name, when, causes)
     return tally.result("; ".join(judged) if judged else "not judged: no service depends on another")

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exclusive import pairs
+from fenceline.judge.invariants.exclusive_access import overlap_candidates
 from fenceline.judge.check_results import Tally, check_overlap
 from fenceline.judge.timeline.history import OFF, History
 from fenceline.judge.registry import invariant
@@ -36,7 +36,7 @@ def judge_primaries(history: History, tally: Tally) -> str:
         if key[1] in dual:
             continue
         seen.append(f"{key[1]}: {', '.join(sorted({interval.node for interval in intervals})) or 'nobody'}")
-        for one, other in pairs(intervals):
+        for one, other in overlap_candidates(intervals):
             verdict, at_ns = check_overlap(one, other)
             if verdict is not Verdict.PASS:
                 was = "was" if verdict is Verdict.FAIL else "may have been"

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.agreed import expected_outages, owed
+from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import host_delay_s
-from fenceline.judge.liveness import BEYOND_NS
+from fenceline.judge.invariants.liveness import BUDGET_MARGIN_NS
 from fenceline.judge.timeline.outages import outages, routed_outages
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.requests import ROUTED, requests_of
@@ -44,7 +44,7 @@ def behind_a_router(history: History) -> CheckResult:
             if history.by_kind.get("wire.watch") and service.is_probed_at_vip:
                 tally.add(Verdict.UNKNOWN, history.start_ns, f"no client behind a router asked {name}")
             continue
-        mine = owed(history, (outage for outage in found if outage.service == name))
+        mine = unexpected_outages(history, (outage for outage in found if outage.service == name))
         if name in expected:
             notes.append(f"the outage of {name} is expected")
             if not mine:
@@ -63,11 +63,11 @@ def still_away(history: History) -> Iterable[tuple[str, int]]:
     """The services that a client behind a router waits for at the end of the log, though others are answered; with the
     stamp (ns) from which on it is certain that they waited for too long."""
     direct = outages(history)
-    for outage in owed(history, routed_outages(history)):
+    for outage in unexpected_outages(history, routed_outages(history)):
         if outage.end_ns is None:
             due_ns = _due(history, outage, [one for one in direct if one.service == outage.service])
             if due_ns is not None:
-                yield outage.service, due_ns + round(outage.plus_minus * SECOND) + BEYOND_NS
+                yield outage.service, due_ns + round(outage.plus_minus * SECOND) + BUDGET_MARGIN_NS
 
 
 def _due(history: History, outage: Outage, direct: list[Outage]) -> int | None:

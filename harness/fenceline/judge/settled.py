@@ -11,14 +11,14 @@ from collections.abc import Iterable
 from itertools import islice, pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.causes import Causes, outsiders
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.exemptions.survivability import connected_partitions
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import host_delay_s
 from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.judge.liveness import slowdown
+from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.judge.starving import not_run
 from fenceline.model.impact import Impact
@@ -104,17 +104,17 @@ def _without_cause(history: History, faults: Causes, two: tuple[str, str], misse
     off_ns = min((event.t_ns for event in history.by_kind.get("power.off", ())
                   if event.node in two and event.t_ns >= missed.t_ns), default=end_ns)
     ends = sorted({cause.until_ns + 1 for cause in (*faults.faults, *faults.splits)} | {
-        back_ns + faults.answer_ns + 1 for node in two for _, back_ns in faults.away.get(node, ())})
+        back_ns + faults.reaction_ns + 1 for node in two for _, back_ns in faults.downtime.get(node, ())})
     for ns in (*([missed.t_ns] if at_once else []), *ends):
         if missed.t_ns <= ns < min(end_ns, off_ns) - allowed_ns and _may_hear(history, faults, two, ns) and all(
-                history.ran_throughout(node, ns, ns + allowed_ns) and not faults.took(node, ns) for node in two):
+                history.ran_throughout(node, ns, ns + allowed_ns) and not faults.explains_stop(node, ns) for node in two):
             return ns
     return None
 
 
 def _may_hear(history: History, faults: Causes, two: tuple[str, str], ns: int) -> bool:
     """Whether no fault in force at ``ns`` keeps ``two`` from hearing each other on every network."""
-    unheard = frozenset(link for cause in faults.in_force(ns) for link in cause.cost.unheard)
+    unheard = frozenset(link for cause in faults.active_at(ns) for link in cause.impact.unheard)
     return any(part.issuperset(two) for part in connected_partitions(history.topology, Impact(unheard=unheard)))
 
 
@@ -188,7 +188,7 @@ def _doubt(history: History, row: list[Event]) -> str:
 def cluster_answers(history: History) -> CheckResult:
     """Whoever asks the members for the cluster's state is told within the longest ``failover_budget``, unless no member
     is left that could tell. What the harness could not ask for is no silence of the cluster's."""
-    tally = Tally("cluster answers", outsiders(history))
+    tally = Tally("cluster answers", manual_change_spans(history))
     ready_ns = history.ready_ns() or history.start_ns
     budget_s = silent_for(history.topology) * slowdown(history)
     longest_s = 0.0

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from fenceline.judge.causes import Causes, Split, outsiders
-from fenceline.judge.fencings import fencings
+from fenceline.judge.exemptions.causes import Causes, Split, manual_change_spans
+from fenceline.judge.invariants.fencing_causes import fencings
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
 from fenceline.judge.registry import invariant
@@ -17,7 +17,7 @@ from fenceline.model.verdict import CheckResult, Verdict
 def serving_side_survives(history: History) -> CheckResult:
     """Where ``survivor`` is ``serving``: of a split in which one of several sides may go on, and all services are on
     one of those, no node of that side that has one is fenced over it, and no service there is interrupted."""
-    tally = Tally("serving side survives", outsiders(history))
+    tally = Tally("serving side survives", manual_change_spans(history))
     if history.topology.survivor != "serving":
         return tally.result("not judged: the topology leaves it open who survives a split")
     causes = Causes(history)
@@ -45,7 +45,7 @@ def _serving(history: History, split: Split) -> dict[str, str]:
 def _judge(history: History, causes: Causes, tally: Tally, split: Split, serving: dict[str, str]) -> None:
     until_ns = max(one.until_ns for one in causes.splits if one.id == split.id)
     for one in fencings(history):
-        if one.node in serving.values() and split.begin_ns <= one.asked_ns <= until_ns:
+        if one.node in serving.values() and split.begin_ns <= one.requested_ns <= until_ns:
             services = ", ".join(name for name, node in serving.items() if node == one.node)
             tally.add(Verdict.FAIL, one.at_ns, f"{one.node}, which had {services}, was fenced at "
                       f"{history.at(one.at_ns)} over {split.title}, in which its side might have gone on", *one.events)

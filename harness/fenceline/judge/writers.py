@@ -10,7 +10,7 @@ from bisect import bisect_right
 from collections import defaultdict
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exclusive import CUTTING
+from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import OFF, Edge, Ended, History, Interval
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
@@ -106,7 +106,7 @@ def _judge_fenced(history: History, tally: Tally, lun: str, events: list[Event])
 
 def _last_fencing(history: History, node: str, before_ns: int) -> Event | None:
     done = [event for event in history.by_kind.get("bmc.done", ()) if event.node == node and event.t_ns <= before_ns
-            and event.data.get("ok") and event.data.get("action") in CUTTING]
+            and event.data.get("ok") and event.data.get("action") in POWER_CUT_ACTIONS]
     return done[-1] if done else None
 
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.judge.exclusive import CUTTING
+from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.model.event import Event, is_event, is_fencing
 from fenceline.observe.log import EventLog
 
@@ -25,7 +25,7 @@ def _event_of_kind(kind: str, **data: Any) -> Callable[[str | None], Predicate]:
 
 
 def _fencing_requested(node: str | None) -> Predicate:
-    return lambda event: (event.kind == "bmc.request" and event.data.get("action") in CUTTING
+    return lambda event: (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS
                           and (node is None or event.node == node))
 
 

@@ -18,12 +18,12 @@ from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.faults.cluster_software import configuration_digests
 from fenceline.judge.timeline.history import History, build_history
-from fenceline.judge.liveness import slowdown
+from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.timeline.outages import outages
 from fenceline.judge.registry import all_invariants
 from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.reservations import shut_out
-from fenceline.judge.settling import Matter, open_matters, tells, unshown_matters
+from fenceline.judge.pending import PendingItem, pending_items, may_change_pending, pending_effects
 from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
@@ -81,10 +81,10 @@ def settle(log: EventLog, topology: Topology, progress: Callable[[str], Any], af
             with contextlib.suppress(FencelineError):  # a failed query is recorded in the log
                 query_state()
         history = build_history(log.events(), topology)
-        pending = open_matters(history, log.clock.now_ns() - _OVERDUE_NS)
+        pending = pending_items(history, log.clock.now_ns() - _OVERDUE_NS)
         for condition in pending:
-            deadlines[condition.what].add(condition.due_ns // SECOND)
-        pending = [condition for condition in pending if len(deadlines[condition.what]) <= _MAX_EXTENSIONS]
+            deadlines[condition.description].add(condition.due_ns // SECOND)
+        pending = [condition for condition in pending if len(deadlines[condition.description]) <= _MAX_EXTENSIONS]
         if has_failed:
             last_ns = (start_s + _MAX_WAIT_AFTER_FAILURE_S * slowdown(history)) * 1e9
             pending = [condition for condition in pending if condition.due_ns <= last_ns]
@@ -94,9 +94,9 @@ def settle(log: EventLog, topology: Topology, progress: Callable[[str], Any], af
             extensions_left -= 1
             continue
         for condition in pending:
-            if condition.what not in waited_for:
-                waited_for.append(condition.what)
-                progress(f"waiting for the run to settle: {condition.what}")
+            if condition.description not in waited_for:
+                waited_for.append(condition.description)
+                progress(f"waiting for the run to settle: {condition.description}")
         now = log.clock.now()
         _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (now - scan_start_s), _SCAN_BACKOFF * (now - start_s)),
                     math.inf if query_state is None else _STATE_QUERY_INTERVAL_S)
@@ -113,12 +113,12 @@ def wait_for_fault_effects(log: EventLog, topology: Topology, progress: Callable
     waited_for: set[str] = set()
     while True:
         scan_start_s = log.clock.now()
-        pending = unshown_matters(build_history(log.events(), topology), log.clock.now_ns())
+        pending = pending_effects(build_history(log.events(), topology), log.clock.now_ns())
         if not pending:
             return
-        for what in sorted({condition.what for condition in pending} - waited_for):
+        for what in sorted({condition.description for condition in pending} - waited_for):
             progress(f"waiting: {what}")
-        waited_for |= {condition.what for condition in pending}
+        waited_for |= {condition.description for condition in pending}
         _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (log.clock.now() - scan_start_s)), math.inf)
 
 
@@ -134,7 +134,7 @@ def _stopped_answering_since(log: EventLog, history: History) -> bool:
                for name, event in last_replies.items())
 
 
-def _wait_for_change(log: EventLog, pending: list[Matter], scan_start_s: float, pause_s: float, max_wait_s: float) -> None:
+def _wait_for_change(log: EventLog, pending: list[PendingItem], scan_start_s: float, pause_s: float, max_wait_s: float) -> None:
     """Wait for an event that may change the ``pending`` conditions, or for the first of their deadlines.
 
     Args:
@@ -151,7 +151,7 @@ def _wait_for_change(log: EventLog, pending: list[Matter], scan_start_s: float, 
     remaining_s -= (log.clock.now_ns() - start_ns) / 1e9
     since_ns = round((scan_start_s - _EVENT_DELAY_S) * 1e9)
     with contextlib.suppress(Timeout):
-        log.wait_for(lambda event: tells(event, pending), max(0.0, remaining_s), "a relevant event", since_ns)
+        log.wait_for(lambda event: may_change_pending(event, pending), max(0.0, remaining_s), "a relevant event", since_ns)
 
 
 def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | None:

@@ -11,7 +11,7 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge import build_history
-from fenceline.judge.agreed import is_expected
+from fenceline.judge.exemptions.expected_outages import is_expected
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, Interval, Key, resource_key
 from fenceline.model.addressing import mac

@@ -10,9 +10,9 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exclusive import CUTTING
+from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.history import History
-from fenceline.judge.noticed import unmissed
+from fenceline.judge.exemptions.failure_detection import without_undetected_pauses
 from fenceline.judge.oldlogs import old_cost, once_unsaid
 from fenceline.judge.remotes import spared
 from fenceline.model.impact import Impact
@@ -127,7 +127,7 @@ def _with_end(history: History, record: FaultRecord) -> FaultRecord:
     tolerated_ns = float(record.begin.data.get("borne_s", 0.0)) * SECOND
     is_tolerated = (ended_ns or history.log_end_ns) - record.begin.t_ns < tolerated_ns
     impact = Impact() if is_tolerated else spared(history, record.impact, record.begin.t_ns, ended_ns or history.log_end_ns)
-    impact = unmissed(history, impact, record.begin.t_ns, record.injected_ns, ended_ns)
+    impact = without_undetected_pauses(history, impact, record.begin.t_ns, record.injected_ns, ended_ns)
     return replace(record, ended_ns=ended_ns, cost=_with_fencing_delay(history, impact, record.begin.t_ns, ended_ns))
 
 
@@ -142,7 +142,7 @@ def _with_fencing_delay(history: History, impact: Impact, begin_ns: int, ended_n
 def _is_fenced(history: History, node: str, begin_ns: int, until_ns: int) -> bool:
     """Return whether ``node`` was fenced within the span, or its fence device was asked to cut the power."""
     return any(event.node == node and begin_ns <= event.t_ns <= until_ns
-               and (event.kind == "bmc.request" and event.data.get("action") in CUTTING or is_fencing(event))
+               and (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS or is_fencing(event))
                for event in history.events_of("bmc.request", "power.off", "scsi.key"))
 
 

@@ -10,7 +10,7 @@ from itertools import islice, takewhile
 from fenceline.core.clock import SECOND
 from fenceline.judge.behind import Replicas
 from fenceline.judge.exemptions.survivability import partition_victims, legitimate_victims
-from fenceline.judge.exclusive import CUTTING
+from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.timeline.history import History
 from fenceline.model import common_impacts
@@ -118,7 +118,7 @@ class _ImpairmentTracker:
 
         That completes the fencing, so later failures of the device no longer matter.
         """
-        if event.node not in self.awaiting_confirmation or event.data.get("action") in CUTTING or not event.data.get("ok"):
+        if event.node not in self.awaiting_confirmation or event.data.get("action") in POWER_CUT_ACTIONS or not event.data.get("ok"):
             return False
         self.awaiting_confirmation.discard(event.node)
         self.confirmed_off.add(event.node)

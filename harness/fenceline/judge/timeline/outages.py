@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exclusive import CUTTING
+from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.history import Edge, History, Key
 from fenceline.judge.timeline.requests import (
     LONG_GAP_NS,
@@ -284,7 +284,7 @@ class _FailoverSteps:
 
     def _is_reaction(self, event: Event) -> bool:
         if event.kind == "bmc.request":
-            return event.data.get("action") in CUTTING
+            return event.data.get("action") in POWER_CUT_ACTIONS
         if event.kind == "mount":
             return ("mount", event.data["mountpoint"]) in self._keys()
         if event.kind == "address":
@@ -308,7 +308,7 @@ class _FailoverSteps:
         fenced = self._within(event for event in self.history.fencing_events() if event.node == self.old_owner)
         confirmed = self._within(event for event in self.history.by_kind.get("bmc.done", ())
                             if event.node == self.old_owner and event.data.get("ok")
-                            and event.data.get("action") in CUTTING)
+                            and event.data.get("action") in POWER_CUT_ACTIONS)
         return next(iter(fenced or confirmed), None)
 
     def _keys(self) -> tuple[Key | None, Key | None, Key | None]:
