@@ -59,7 +59,7 @@ def test_what_the_agent_answers_where_nothing_runs(name, action, code):
 
 def test_the_ledger_s_agent_starts_and_stops_it(tmp_path):
     text = AGENTS["ledger"].replace("/run/", f"{tmp_path}/").replace("/var/log/", f"{tmp_path}/") \
-        .replace(ledger.PROGRAM, str(ledger.DAEMON))
+        .replace(ledger.PROGRAM, str(ledger.PROGRAM_SOURCE))
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
 

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from fenceline.daemons.resource_agent import once
+from fenceline.daemons.resource_agent import prepare_agent
 from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.base_seed import base_seed
 from fenceline.guest.seed import Seed
@@ -80,7 +80,7 @@ def test_a_second_disk_is_mounted_too():
 
 def test_a_disk_is_prepared_once(tmp_path):
     agent, marker, count = tmp_path / "prepare", tmp_path / "done", tmp_path / "count"
-    agent.write_text(once().replace("/var/log", str(tmp_path)))
+    agent.write_text(prepare_agent().replace("/var/log", str(tmp_path)))
 
     def call(action, run):
         return subprocess.run(["sh", agent, action], check=False, env={

@@ -74,7 +74,7 @@ def test_the_seed_makes_metadata_only_where_there_is_none(ledger):
     assert_shell(script)
     assert script.index("No valid meta") < script.index("create-md")
     assert seed.files["/etc/drbd.d/r0.res"][1] == 0o600  # it holds the secret
-    assert drbd.up_lines(ledger) == ["drbdadm up r0"]
+    assert drbd.up_commands(ledger) == ["drbdadm up r0"]
 
 
 class TestClusterFilesystem:

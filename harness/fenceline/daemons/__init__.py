@@ -1,4 +1,4 @@
-"""The daemons that are shipped as declarations: a YAML file each, under its name."""
+"""The applications that a service can run. Importing the package registers those that are declared in YAML files."""
 
 from pathlib import Path
 

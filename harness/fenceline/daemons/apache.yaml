@@ -1,4 +1,4 @@
-# Apache httpd 2.4; serves the group's file system, and says in X-Node which node answers.
+# Apache httpd 2.4. It serves the group's file system and names the answering node in the X-Node header.
 agent: ocf:heartbeat:apache
 port: 80
 process: apache2
@@ -7,9 +7,9 @@ ask: {http: /}
 parameters:
   configfile: /etc/fenceline/apache.conf
   httpd: /usr/sbin/apache2
-  # a request is a fork of curl more in each monitor, and the client asks anyway
+  # A status request would fork curl in each monitor, and the client probes the server anyway.
   statusurl: http://127.0.0.1:@port@/
-  # the agent's own is "</html>", which a page need not have: without this every start fails
+  # The agent's default is "</html>", which a page may lack. Every start would then fail.
   testregex: .
 files:
   /etc/fenceline/apache.conf: |

@@ -1,18 +1,19 @@
-"""A container as a cluster resource: a root, processes, names and mounts of its own, and the node's network.
+"""A container as a cluster resource. It has its own root, PID, UTS and mount namespaces, and the node's network.
 
-What runs in it is the ledger. Its root is a folder on a file system that every node has mounted, so that any node can
-start it; the programs are the node's own /usr, read-only. No container engine is in the guests: unshare(1) is enough.
+The container runs the append server (the ``ledger`` application). Its root is a directory on a file system that all
+nodes mount, so any node can start it. It uses the node's /usr, read-only. The guests need no container engine, only
+unshare(1).
 """
 
 from __future__ import annotations
 
-from fenceline.daemons.ledger import DAEMON, FILE, PROGRAM
-from fenceline.daemons.resource_agent import script
+from fenceline.daemons.ledger import PROGRAM_SOURCE, FILE, PROGRAM
+from fenceline.daemons.resource_agent import process_agent
 from fenceline.guest.seed import Seed
 from fenceline.model.topology import Service
 
 AGENT = "ocf:fenceline:container"
-_INSIDE = f"""\
+_ENTRYPOINT = f"""\
 #!/bin/sh -e
 R=$1
 mount --make-rprivate /
@@ -40,26 +41,26 @@ _START = """\
     done
     exit 1 ;;
 """
-_SCRIPT = script("container", "A container with Fenceline's ledger", _START,
+_SCRIPT = process_agent("container", "A container with Fenceline's ledger", _START,
                  {"root": "string", "port": "integer", "sync": "integer"}, _SETTINGS,
                  "ready() { [ -s /proc/$1/root/run/ledger.pid ] 2>/dev/null; }\n")
 
 
 def is_container(service: Service) -> bool:
-    """Whether the daemon of ``service`` runs in one."""
+    """Return whether the application of ``service`` runs in a container."""
     return service.daemon is not None and service.daemon.agent == AGENT
 
 
 def seed_container(seed: Seed, service: Service) -> None:
-    """Gives the node of ``seed`` what it needs to run ``service``'s container, if it has one."""
+    """Add to ``seed`` the files that run the container of ``service``, if it has one."""
     if is_container(service):
-        seed.add(PROGRAM, DAEMON.read_text(), 0o755)
-        seed.add("/usr/lib/fenceline/container.sh", _INSIDE, 0o755)
+        seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
+        seed.add("/usr/lib/fenceline/container.sh", _ENTRYPOINT, 0o755)
         seed.add("/usr/lib/ocf/resource.d/fenceline/container", _SCRIPT, 0o755)
 
 
 def parameters(service: Service) -> dict[str, str]:
-    """What the resource agent is told."""
+    """Return the parameters of the container's resource agent."""
     daemon = service.daemon
     return {"root": daemon.document_root or service.filesystem.mountpoint, "port": str(daemon.port),
             "sync": str(int(daemon.sync))}

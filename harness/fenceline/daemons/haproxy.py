@@ -1,5 +1,4 @@
-"""HAProxy as the service of a cluster. It runs on every director, and whoever moves the address between them writes its
-configuration, and starts it."""
+"""HAProxy as a service's application. It runs on every director, and the keepalived stack configures and starts it."""
 
 from __future__ import annotations
 
@@ -9,10 +8,10 @@ from fenceline.model.stack import stacks_with
 
 
 class HAProxy(DaemonKind):
-    """See ``DaemonKind``."""
+    """The ``DaemonKind`` for HAProxy."""
 
     name = "haproxy"
-    agent = "ocf:heartbeat:nginx"  # none starts it; but chaos knows a topology by all of its words, this one too
+    agent = "ocf:heartbeat:nginx"  # never used, but it is part of the topology's hash in chaos campaigns
     is_proxy = True
 
     def problems(self, topology: TopologyView) -> list[str]:

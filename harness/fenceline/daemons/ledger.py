@@ -1,10 +1,10 @@
-"""The ledger as the service of a Pacemaker cluster: its daemon, and a resource agent small enough to be quick."""
+"""The ``ledger`` application: a server for the append workload, with a minimal and fast resource agent."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.daemons.resource_agent import script
+from fenceline.daemons.resource_agent import process_agent
 from fenceline.guest.seed import Seed
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 from fenceline.model.topology import Service
@@ -12,7 +12,7 @@ from fenceline.model.topology import Service
 AGENT = "ocf:fenceline:ledger"
 FILE = "ledger.txt"
 PROGRAM = "/usr/lib/fenceline/ledger.py"
-DAEMON = Path(__file__).parent.parent / "guest" / "ledger.py"
+PROGRAM_SOURCE = Path(__file__).parent.parent / "guest" / "ledger.py"
 _START = f"""\
     rm -f $P
     setsid python3 -S {PROGRAM} "$OCF_RESKEY_file" "$OCF_RESKEY_port" $P "$OCF_RESKEY_sync" \\
@@ -20,13 +20,13 @@ _START = f"""\
     while ! [ -s $P ]; do [ -d /proc/$! ] || exit 1; sleep 0.05; done
     exit 0 ;;
 """
-_SCRIPT = script("ledger", "Fenceline's ledger", _START,
+_SCRIPT = process_agent("ledger", "Fenceline's ledger", _START,
                  {"file": "string", "port": "integer", "sync": "integer", "shared": "integer"},
                  settings="P=/run/fenceline-ledger.pid\n")
 
 
 class Ledger(DaemonKind):
-    """See ``DaemonKind``."""
+    """The ``DaemonKind`` for the append server."""
 
     name = "ledger"
     agent = AGENT
@@ -34,7 +34,7 @@ class Ledger(DaemonKind):
     runs_bare = True
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
-        seed.add(PROGRAM, DAEMON.read_text(), 0o755)
+        seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
         seed.add("/usr/lib/ocf/resource.d/fenceline/ledger", _SCRIPT, 0o755)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:

@@ -1,5 +1,7 @@
-"""MariaDB as the service of a cluster, whatever its stack: its files on the group's file system, and an account with
-one table for the clients that commit numbered rows."""
+"""MariaDB as a service's application, on any stack.
+
+Its data is on the group's file system. It has one account and one table, in which clients commit numbered rows.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +9,12 @@ from fenceline.guest.seed import Seed
 from fenceline.model.daemon import DAEMON_KINDS, DATABASE_USER, RECORDS_TABLE, DaemonKind
 from fenceline.model.topology import Service, Topology
 
-CONF = "/etc/mysql/my.cnf"  # what the OCF agent, the init script and the unit all read
+CONF = "/etc/mysql/my.cnf"  # read by the OCF agent, the init script and the systemd unit
 INIT = "/etc/mysql/fenceline.sql"
-DATA = "mysql"  # the folder of the data on the file system, beside lost+found
+DATA = "mysql"  # the data directory on the file system, next to lost+found
 _SOCKET, _PID, _LOG = "/run/mysqld/mysqld.sock", "/run/mysqld/mysqld.pid", "/var/log/mysql/error.log"
-#: Read at every start before any client is let in, one statement a line. No password: the fabric is closed.
+#: Runs at every start before clients can connect, one statement per line. The fabric is isolated, so there is no
+#: password.
 _INIT_SQL = f"""\
 CREATE DATABASE IF NOT EXISTS fenceline;
 CREATE TABLE IF NOT EXISTS {RECORDS_TABLE} (sequence BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY, \
@@ -21,13 +24,13 @@ GRANT SELECT, INSERT ON fenceline.* TO {DATABASE_USER}@'%';
 """
 
 
-#: What can start it, and the least that a disk of it has (bytes).
+#: The agents that can start MariaDB.
 _AGENTS = ("ocf:heartbeat:mysql", "systemd:mariadb", "lsb:mariadb")
-_SIZE = 128 * 2**20
+_MIN_DISK_BYTES = 128 * 2**20
 
 
 class MariaDB(DaemonKind):
-    """See ``DaemonKind``."""
+    """The ``DaemonKind`` for MariaDB."""
 
     name = "mariadb"
     agent = _AGENTS[0]
@@ -38,28 +41,28 @@ class MariaDB(DaemonKind):
     stored_data = "its data"
 
     def restarts(self, agent: str) -> bool:
-        return agent == "lsb:mariadb"  # it starts mysqld_safe, which does that
+        return agent == "lsb:mariadb"  # the init script runs mysqld_safe, which restarts the server
 
     def problems(self, topology: Topology) -> list[str]:
-        found, seen = [], []
+        messages, service_names = [], []
         for path, name, index in self.resources(topology):
             service = topology.services[name]
-            part = service.group[index]
-            seen.append(name)
+            resource = service.group[index]
+            service_names.append(name)
             if service.filesystem is not None and index < service.group.index(service.filesystem):
-                found.append(f"{path}: mariadb starts after the file system that it keeps its data on")
-            if part.document_root is not None:
-                found.append(f"{path}.document_root: mariadb keeps its data on the group's file system")
+                messages.append(f"{path}: mariadb must start after the file system that holds its data")
+            if resource.document_root is not None:
+                messages.append(f"{path}.document_root: mariadb keeps its data on the group's file system")
             kind, disk = (topology.disk_of(service.filesystem) if service.filesystem else None) or (None, None)
-            if kind is not None and kind.is_block and disk.size < _SIZE:
-                place = service.group.index(service.filesystem)
-                found.append(f"services.{name}.group.{place}.{kind.disk_field}: mariadb needs a file system of "
-                             f"{_SIZE // 2**20}M at least, {disk.name!r} has {disk.size // 2**20}M")
-            if part.agent not in _AGENTS:
-                found.append(f"{path}.agent: {part.agent} does not start mariadb; take one of {', '.join(_AGENTS)}")
-        if len(seen) > 1:
-            found.append(f"services: {' and '.join(seen)} have a mariadb each, and a node has one configuration of it")
-        return found
+            if kind is not None and kind.is_block and disk.size < _MIN_DISK_BYTES:
+                filesystem_index = service.group.index(service.filesystem)
+                messages.append(f"services.{name}.group.{filesystem_index}.{kind.disk_field}: mariadb needs a file system of "
+                             f"{_MIN_DISK_BYTES // 2**20}M at least, {disk.name!r} has {disk.size // 2**20}M")
+            if resource.agent not in _AGENTS:
+                messages.append(f"{path}.agent: {resource.agent} does not start mariadb; use one of {', '.join(_AGENTS)}")
+        if len(service_names) > 1:
+            messages.append(f"services: {' and '.join(service_names)} each have a mariadb, but a node has only one configuration for it")
+        return messages
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
         seed.add(CONF, my_cnf(service))
@@ -67,7 +70,9 @@ class MariaDB(DaemonKind):
         seed.setup += ["install -d -o mysql -g mysql /run/mysqld /var/log/mysql"]
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
-        """The daemon itself, not mysqld_safe: that one would restart it behind the cluster's back."""
+        """Return the agent's parameters. It runs mariadbd directly, because mysqld_safe would hide failures by
+        restarting it.
+        """
         return {"binary": "/usr/sbin/mariadbd", "client_binary": "/usr/bin/mariadb", "config": CONF,
                 "datadir": data_folder(service), "pid": _PID, "socket": _SOCKET, "log": _LOG}
 
@@ -76,12 +81,12 @@ DAEMON_KINDS.register(MariaDB.name, MariaDB())
 
 
 def data_folder(service: Service) -> str:
-    """Where the database has its files."""
+    """Return the data directory of the database."""
     return f"{service.filesystem.mountpoint}/{DATA}"
 
 
 def my_cnf(service: Service) -> str:
-    """my.cnf: small, and quick to start."""
+    """Return the text of my.cnf, tuned for little memory and a fast start."""
     daemon = service.daemon
     lines = ["[client]", f"socket={_SOCKET}", "[mysqld]", "user=mysql", f"datadir={data_folder(service)}",
              f"socket={_SOCKET}", f"pid-file={_PID}", f"log-error={_LOG}", f"port={daemon.port}",
@@ -90,9 +95,9 @@ def my_cnf(service: Service) -> str:
              "innodb_buffer_pool_size=32M", "innodb_log_file_size=16M",
              "innodb_temp_data_file_path=ibtmp1:1M:autoextend", "key_buffer_size=1M",
              "aria_pagecache_buffer_size=4M", "performance_schema=OFF", "thread_cache_size=64",
-             # the client observer connects 100 times a second, and leaves without a word when it has its answer
+             # The client observer connects 100 times a second and disconnects without a goodbye.
              "max_connections=400", "max_connect_errors=4294967295", "log_warnings=1", "connect_timeout=3"]
     if not daemon.sync:
-        # else what it holds back would be written once a second
+        # Otherwise InnoDB would still flush its log once a second.
         lines += ["innodb_flush_log_at_timeout=600"]
     return "\n".join(lines) + "\n"

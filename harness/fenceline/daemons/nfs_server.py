@@ -1,12 +1,12 @@
-"""The kernel's NFS server as the service of a Pacemaker cluster, and the machine that is its client.
+"""The kernel's NFS server as the application of a Pacemaker service, and the machine that is its client.
 
-Version 4 only. What the server remembers of its clients (nfsdcld) is on the group's file system, so that they reclaim
-what they had wherever the service comes up, and the grace period ends when the last one has.
+Only NFSv4 is used. The server's client records (nfsdcld) are on the group's file system. Clients can therefore reclaim
+their state on any node, and the grace period ends when the last client has done so.
 """
 
 from __future__ import annotations
 
-from fenceline.daemons.ledger import DAEMON, FILE, PROGRAM
+from fenceline.daemons.ledger import PROGRAM_SOURCE, FILE, PROGRAM
 from fenceline.guest.seed import Seed
 from fenceline.model.addressing import service_subnet
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
@@ -16,12 +16,12 @@ from fenceline.storage.disks import EXPORT_DIRECTORY
 
 CONF = "/etc/nfs.conf"
 AGENT = "ocf:heartbeat:exportfs"
-MEMORY = "nfsinfo"  # the folder of the group's file system in which the server keeps what it remembers
+STATE_DIRECTORY = "nfsinfo"  # where the server keeps its client records on the group's file system
 _VERSION = "4.2"
 
 
 class NfsServer(DaemonKind):
-    """See ``DaemonKind``. The part ``export`` of a group, and its ``client``, are for this one alone."""
+    """The ``DaemonKind`` for the NFS server. Only it can have an ``export`` resource and a ``client``."""
 
     name = "nfs-server"
     agent = "ocf:heartbeat:nfsserver"
@@ -31,13 +31,13 @@ class NfsServer(DaemonKind):
     kill_command = "[ $(cat /proc/fs/nfsd/threads) -gt 0 ] && echo 0 > /proc/fs/nfsd/threads"
 
     def problems(self, topology: Topology) -> list[str]:
-        found = []
+        messages = []
         for name, service in topology.services.items():
-            for index, part in enumerate(service.group):
-                if part.kind == "export":
-                    found += _export_problems(topology, f"services.{name}.group.{index}", service, index)
-            found += _client_problems(topology, name)
-        return found
+            for index, resource in enumerate(service.group):
+                if resource.kind == "export":
+                    messages += _export_problems(topology, f"services.{name}.group.{index}", service, index)
+            messages += _client_problems(topology, name)
+        return messages
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
         grace = round(service.daemon.grace)
@@ -46,9 +46,10 @@ class NfsServer(DaemonKind):
                        "vers3=n\n")
         seed.setup += [
             "modprobe nfsd",
-            # the agent prefers it to the units, and then neither waits for the threads' end nor stops nfsdcld
+            # The agent prefers the init script to the units, and would then neither wait for the threads nor stop
+            # nfsdcld.
             "rm -f /etc/init.d/nfs-kernel-server",
-            # of version 3; a unit that is wanted and not there costs seconds
+            # Mask the NFSv3 units. A unit that is wanted but cannot start costs seconds.
             "for u in rpcbind.socket rpcbind.service rpc-statd.service rpc-statd-notify.service rpc-gssd.service "
             "rpc-svcgssd.service auth-rpcgss-module.service; do ln -sfn /dev/null /etc/systemd/system/$u; done"]
 
@@ -56,8 +57,8 @@ class NfsServer(DaemonKind):
         seed_client(topology, node, seed)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
-        """Without one scope for all nodes clients would not reclaim."""
-        return {"nfs_shared_infodir": f"{service.filesystem.mountpoint}/{MEMORY}", "nfsv4_only": "1",
+        """Return the agent's parameters. Clients reclaim their state only if all nodes have the same server scope."""
+        return {"nfs_shared_infodir": f"{service.filesystem.mountpoint}/{STATE_DIRECTORY}", "nfsv4_only": "1",
                 "nfs_no_notify": "1", "nfs_server_scope": name}
 
 
@@ -65,68 +66,68 @@ DAEMON_KINDS.register(NfsServer.name, NfsServer())
 
 
 def _export_problems(topology: Topology, path: str, service: Service, index: int) -> list[str]:
-    found = []
+    messages = []
     if not topology.stack.manages_resources:
-        found.append(f"{path}: an export is for the stack {stacks_with('manages_resources')}")
+        messages.append(f"{path}: an export is for the stack {stacks_with('manages_resources')}")
     if service.daemon is None or service.daemon.name != NfsServer.name:
-        found.append(f"{path}: needs a daemon nfs-server in the group")
+        messages.append(f"{path}: needs a daemon nfs-server in the group")
     elif index < service.group.index(service.daemon):
-        found.append(f"{path}: starts after the nfs-server that exports it")
+        messages.append(f"{path}: must start after the nfs-server that exports it")
     if service.filesystem is None:
-        found.append(f"{path}: there is no file system in the group that could be exported")
+        messages.append(f"{path}: there is no file system in the group that could be exported")
     elif topology.filesystem_type(service.filesystem) == "nfs":
-        found.append(f"{path}: what is mounted by NFS can't be exported again")
-    return found
+        messages.append(f"{path}: what is mounted by NFS can't be exported again")
+    return messages
 
 
 def _client_problems(topology: Topology, name: str) -> list[str]:
     service, path = topology.services[name], f"services.{name}"
     is_server = service.daemon is not None and service.daemon.name == NfsServer.name
-    found = []
+    messages = []
     if is_server and service.export is None:
-        found.append(f"{path}.group: an nfs-server needs an export beside it")
+        messages.append(f"{path}.group: an nfs-server needs an export beside it")
     if is_server and service.client is None:
-        found.append(f"{path}.client: needed: nobody but a machine can be the client of an nfs-server")
+        messages.append(f"{path}.client: is required, because only a machine can be the client of an nfs-server")
     if service.client is not None:
         if not is_server:
-            found.append(f"{path}.client: is for an nfs-server; other services are asked by Fenceline itself")
+            messages.append(f"{path}.client: is only for an nfs-server; Fenceline probes other services itself")
         if service.client.node not in topology.nodes_with("client"):
-            found.append(f"{path}.client.node: there is no machine {service.client.node!r} with the role client; there "
+            messages.append(f"{path}.client.node: there is no machine {service.client.node!r} with the role client; there "
                          f"are {', '.join(topology.nodes_with('client')) or 'none'}")
         elif not set(topology.networks_of(service.client.node)) & set(topology.networks_with("service")):
-            found.append(f"{path}.client.node: {service.client.node} is not plugged into the service network")
+            messages.append(f"{path}.client.node: {service.client.node} is not plugged into the service network")
         if service.vip is None:
-            found.append(f"{path}.client: the group has no vip that it could mount from")
-    return found
+            messages.append(f"{path}.client: the group has no vip that it could mount from")
+    return messages
 
 
 def export_parameters(topology: Topology, service: Service) -> dict[str, str]:
-    """What ocf:heartbeat:exportfs is told."""
+    """Return the parameters of ocf:heartbeat:exportfs."""
     export = service.export
-    return {"directory": exported(service), "fsid": str(export.fsid),
+    return {"directory": export_path(service), "fsid": str(export.fsid),
             "clientspec": str(service_subnet(topology)),
             "options": f"rw,{'sync' if export.sync else 'async'},no_root_squash,no_subtree_check",
             "wait_for_leasetime_on_stop": "0", "rmtab_backup": "none"}
 
 
-def exported(service: Service) -> str:
-    """The folder that is exported, on the node that exports it."""
+def export_path(service: Service) -> str:
+    """Return the path of the exported directory on the active node."""
     return f"{service.filesystem.mountpoint}/{EXPORT_DIRECTORY}"
 
 
 def seed_client(topology: Topology, node: str, seed: Seed) -> None:
-    """Makes the node of ``seed`` the client of the services that name it: it mounts, and keeps a ledger there."""
+    """Make ``node`` the client of the services that name it: it mounts the export and runs the append server on it."""
     for name, service in topology.services.items():
         client = service.client
         if client is None or client.node != node:
             continue
-        seed.add(PROGRAM, DAEMON.read_text(), 0o755)
+        seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
         options = (f"vers={_VERSION},{'hard' if client.hard else 'soft'},timeo={round(client.timeo * 10)},"
                    f"retrans={client.retrans},noatime")
-        source = f"{service.vip.address}:{exported(service)}"
+        source = f"{service.vip.address}:{export_path(service)}"
         seed.setup += ["modprobe -a nfs nfsv4", f"mkdir -p {client.mountpoint}"]
         seed.late += [
-            # the cluster forms meanwhile
+            # The cluster is still forming, so retry.
             f"until mount -t nfs -o {options},retry=0 {source} {client.mountpoint}; do sleep 0.3; done",
             f"setsid python3 -S {PROGRAM} {client.mountpoint}/{FILE} {client.port} /run/ledger-{name}.pid "
             f"{int(client.sync)} 0 </dev/null >>/var/log/fenceline-ledger.log 2>&1 &"]

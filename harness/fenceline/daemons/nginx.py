@@ -1,4 +1,4 @@
-"""nginx as the service of a cluster, whatever its stack."""
+"""nginx as a service's application, on any stack."""
 
 from __future__ import annotations
 
@@ -10,14 +10,13 @@ from fenceline.model.topology import Daemon, Service, Topology
 NGINX_CONF = "/etc/nginx/fenceline-{service}.conf"
 
 
-def configuration(service: str, daemon: Daemon) -> str:
-    """The file that the nginx of ``service`` reads: an init script or a unit takes no parameter, and reads the one that
-    Debian's reads."""
+def config_path(service: str, daemon: Daemon) -> str:
+    """Return the path of the nginx.conf of ``service``. An init script or unit always reads Debian's default path."""
     return NGINX_CONF.format(service=service) if daemon.agent.startswith("ocf:") else "/etc/nginx/nginx.conf"
 
 
 class Nginx(DaemonKind):
-    """See ``DaemonKind``. It is what answers behind a director, too."""
+    """The ``DaemonKind`` for nginx. It also runs on the real servers behind a director."""
 
     name = "nginx"
     is_default = True
@@ -25,11 +24,11 @@ class Nginx(DaemonKind):
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
         root = service.daemon.document_root or service.filesystem.mountpoint
-        # a process of its own for each service, where the agent can be told
+        # With an OCF agent, each service gets its own process.
         pid = f"/run/nginx-{name}.pid" if service.daemon.agent.startswith("ocf:") else "/run/nginx.pid"
-        seed.add(configuration(name, service.daemon), nginx_conf(service.daemon.port, root, pid))
+        seed.add(config_path(name, service.daemon), nginx_conf(service.daemon.port, root, pid))
         if service.filesystem is None:
-            # not shared: every node has the same page
+            # Without a shared file system, every node gets the same page.
             seed.add(f"{root}/index.html", f"{name}\n")
         seed.setup.append("mkdir -p /var/lib/nginx /var/log/nginx")
 
@@ -45,33 +44,33 @@ DAEMON_KINDS.register(Nginx.name, Nginx())
 
 
 def seed_real_server(topology: Topology, node: str, seed: Seed) -> None:
-    """Makes the node of ``seed`` answer for the services that count it among their real servers."""
+    """Make ``node`` serve the services that list it as a real server."""
     roots: dict[int, str] = {}
     for name, service in topology.services.items():
         if node not in service.real_servers:
             continue
-        # whoever answers for a virtual server, each on the port that its clients ask; who share one share a page
+        # Listen on the port of the virtual server. Services that share a port share a page.
         roots.setdefault(service.port if service.virtual_server else 80, f"/srv/{name}")
         if service.virtual_server and service.vip:
-            seed.setup += _way_back(topology, service)
+            seed.setup += _return_path_commands(topology, service)
     for port, root in roots.items():
         conf = f"/etc/nginx/fenceline-{port}.conf"
         seed.add(f"{root}/index.html", f"{topology.name}: {node}\n")
         seed.add(conf, nginx_conf(port, root, f"/run/nginx-{port}.pid"))
-        # once for each port: of two the second would fail, and systemd end the first with it
+        # Start one nginx per port. A second one would fail, and systemd would then stop the first.
         seed.late.append(f"/usr/sbin/nginx -c {conf}")
     seed.setup.append("mkdir -p /var/lib/nginx /var/log/nginx")
 
 
-def _way_back(topology: Topology, service: Service) -> list[str]:
-    """What a real server must have so that its answers reach the client, as the director forwards to it."""
+def _return_path_commands(topology: Topology, service: Service) -> list[str]:
+    """Return the commands that let a real server's replies reach the client, for the director's forwarding method."""
     vip, forwarding = service.vip.address, service.virtual_server.forwarding
     if forwarding == "nat":
-        # clients are in the same network: by way of the director all the same, which puts its own address there again
+        # The clients are in the same network, but replies must pass through the director, which rewrites the source.
         network = topology.networks_with("service")[0]
         return [f"ip route add {client}/32 via {vip}"
                 for client in (harness_address(topology, network), router_address(topology, network))]
-    # the answer leaves with the floating address, which is not to be claimed on the wire
+    # Replies have the VIP as their source, but the real server must not answer ARP requests for it.
     lines = ["for c in all lo; do echo 1 > /proc/sys/net/ipv4/conf/$c/arp_ignore; "
              "echo 2 > /proc/sys/net/ipv4/conf/$c/arp_announce; done"]
     if forwarding == "tun":
@@ -81,7 +80,7 @@ def _way_back(topology: Topology, service: Service) -> list[str]:
 
 
 def nginx_conf(port: int, root: str, pid: str = "/run/nginx.pid") -> str:
-    """A whole nginx.conf that serves ``root`` and says which node answered."""
+    """Return a complete nginx.conf that serves ``root`` and names the answering node in a header."""
     return f"""\
 user www-data;
 worker_processes 1;

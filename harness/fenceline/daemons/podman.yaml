@@ -1,5 +1,5 @@
-# A container of Podman's that serves the group's file system; who answers says so in X-Node. Its image is made on each
-# node at its boot, of Debian's Busybox: no registry can be reached from there.
+# A Podman container that serves the group's file system and names the answering node in the X-Node header. Each node
+# builds the image from Debian's Busybox at boot, because it cannot reach a registry.
 agent: ocf:heartbeat:podman
 port: 80
 process: conmon
@@ -8,8 +8,8 @@ ask: {http: /cgi-bin/who}
 parameters:
   image: localhost/@service@
   name: "@service@"
-  # The node's own name and network; and what a small guest has no use for is left out. As process 1 httpd does not
-  # heed SIGTERM: each stop would take 30 s.
+  # Use the node's host name and network, and omit what a small guest does not need. As PID 1, httpd ignores SIGTERM,
+  # so each stop would take 30 s.
   run_opts: >-
     --network=host --uts=host --cgroups=disabled --security-opt=seccomp=unconfined --stop-signal=SIGKILL
     -v @mountpoint@:/srv/pages:ro
@@ -20,7 +20,7 @@ files:
     printf 'X-Node: %s\r\n\r\n' "$(hostname)"
     cat /srv/pages/index.html
 setup:
-  # systemd makes it later, and Podman keeps its locks there
+  # Podman keeps its locks there, and systemd creates it too late.
   - mkdir -p /dev/shm && mount -t tmpfs tmpfs /dev/shm
   - >-
     cd $(mktemp -d) && mkdir -p bin srv/cgi-bin srv/pages && cp /usr/bin/busybox bin/ &&

@@ -1,4 +1,4 @@
-# PostgreSQL 15 of Debian 12, its data on the group's file system. The statement of its clients says which node answers.
+# PostgreSQL 15 from Debian 12, with its data on the group's file system. The clients' query returns the answering node.
 agent: ocf:heartbeat:pgsql
 port: 5432
 process: postgres
@@ -25,7 +25,7 @@ files:
     # files: shared memory of POSIX is not there before systemd has mounted it
     dynamic_shared_memory_type = mmap
     include '/etc/fenceline/postgresql-node.conf'
-  # no password: the fabric is closed
+  # The fabric is isolated, so there is no password.
   /etc/fenceline/pg_hba.conf: |
     local all all trust
     host all all all trust

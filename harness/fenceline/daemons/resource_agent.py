@@ -1,6 +1,6 @@
-"""Small OCF resource agents for a daemon that one process is: all that they have in common.
+"""Generators of minimal OCF resource agents.
 
-No ocf-shellfuncs: sourcing them costs more than all that is done here (a fork takes 15 ms in a UML guest).
+The agents do not source ocf-shellfuncs, which would cost more than their own work: a fork takes 15 ms in a UML guest.
 """
 
 from __future__ import annotations
@@ -8,13 +8,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 
-def script(name: str, text: str, start: str, parameters: Mapping[str, str], settings: str, functions: str = "") -> str:
-    """The agent ``name``, which ``text`` describes, with ``parameters`` ({name: type}).
+def process_agent(name: str, description: str, start: str, parameters: Mapping[str, str], settings: str, functions: str = "") -> str:
+    """Return the script of an OCF agent for an application that is a single process.
 
-    ``settings`` is shell that sets P, the file with the pid of the first process; ``functions`` may say what else
-    ``start`` uses; ``start`` starts what does not run yet, waits until it serves, and exits.
+    Args:
+        name: The agent's name.
+        description: The long description in its metadata.
+        start: Shell code that starts the application, waits until it serves, and exits.
+        parameters: {parameter name: its OCF type}.
+        settings: Shell code that sets P to the path of the PID file.
+        functions: Shell functions that ``start`` uses.
     """
-    described = "\n".join(f'<parameter name="{key}"><content type="{kind}"/></parameter>'
+    parameter_xml = "\n".join(f'<parameter name="{key}"><content type="{kind}"/></parameter>'
                           for key, kind in parameters.items())
     return f"""\
 #!/bin/sh
@@ -36,9 +41,9 @@ meta-data)
     cat <<X
 <?xml version="1.0"?>
 <resource-agent name="{name}"><version>1.0</version>
-<longdesc lang="en">{text}</longdesc><shortdesc lang="en">{name}</shortdesc>
+<longdesc lang="en">{description}</longdesc><shortdesc lang="en">{name}</shortdesc>
 <parameters>
-{described}
+{parameter_xml}
 </parameters>
 <actions><action name="start" timeout="20s"/><action name="stop" timeout="20s"/>
 <action name="monitor" timeout="20s" interval="2s"/><action name="meta-data" timeout="5s"/></actions>
@@ -50,8 +55,8 @@ esac
 """
 
 
-def once() -> str:
-    """An agent that runs the shell line ``run`` unless there is the path ``creates``: what it made is not undone."""
+def prepare_agent() -> str:
+    """Return an agent that runs the command ``run`` unless the path ``creates`` exists. Stopping it undoes nothing."""
     return """\
 #!/bin/sh
 S=$OCF_RESKEY_state

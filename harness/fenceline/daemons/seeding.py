@@ -1,4 +1,4 @@
-"""What a service's daemon gets on every node, and what agents are told: asked of its kind, or of its declaration."""
+"""The files and agent parameters of a service's application, from its ``DaemonKind`` or its declaration."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Daemon, Service, Topology
 
-#: The agent of a part ``export``.
+#: The agent of an ``export`` resource.
 EXPORT_AGENT = nfs_server.AGENT
 
 
 def seed_daemon(seed: Seed, name: str, service: Service) -> None:
-    """Gives the node of ``seed`` what the daemon of ``service`` needs, if it has one."""
+    """Add to ``seed`` what the application of ``service`` needs, if it has one."""
     if isinstance(service.daemon, Daemon):
         service.daemon.daemon_kind.seed(seed, name, service)
     container.seed_container(seed, service)
@@ -23,7 +23,7 @@ def seed_daemon(seed: Seed, name: str, service: Service) -> None:
 
 
 def agent_parameters(name: str, service: Service) -> dict[str, str]:
-    """The parameters of the OCF agent of ``service``'s daemon."""
+    """Return the parameters of the OCF agent that runs the application of ``service``."""
     if isinstance(service.daemon, AgentResource):
         return declared.parameters(name, service, service.daemon)
     if is_virtual_machine(service):
@@ -34,5 +34,5 @@ def agent_parameters(name: str, service: Service) -> dict[str, str]:
 
 
 def export_parameters(topology: Topology, service: Service) -> dict[str, str]:
-    """The parameters of the agent of ``service``'s part ``export``."""
+    """Return the parameters of the agent of the ``export`` resource of ``service``."""
     return nfs_server.export_parameters(topology, service)

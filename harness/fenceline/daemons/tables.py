@@ -1,6 +1,6 @@
-"""A database as it is before anybody used it: MariaDB's own tables, as its package made them in the guest image.
+"""The initial MariaDB data directory, taken from the guest image.
 
-Making them in a guest would cost every cluster's first start several seconds.
+Creating the system tables in a guest would add several seconds to every cluster's first start.
 """
 
 from __future__ import annotations
@@ -14,36 +14,35 @@ from fenceline.daemons.mariadb import DATA, MariaDB
 from fenceline.model.topology import Topology
 
 _SOURCE = "/var/lib/mysql"
-_NEEDED = ("ibdata1", "ib_logfile0", "mysql")
+_REQUIRED_FILES = ("ibdata1", "ib_logfile0", "mysql")
 
 
 def has_database(topology: Topology, volume: str | None = None) -> bool:
-    """Whether a service of ``topology`` keeps a database on the disk ``volume``, or on any."""
+    """Return whether a service keeps a database on the disk ``volume``, or on any disk if that is None."""
     return any(service.daemon and service.daemon.name == MariaDB.name and service.filesystem
                and (volume is None or volume in service.filesystem.disks.values())
                for service in topology.services.values())
 
 
 def data_path(folder: Path) -> Path:
-    """Where ``extract`` puts it."""
+    """Return the directory that ``extract`` creates in ``folder``."""
     return folder / "database" / DATA
 
 
 def extract(rootfs: Path, folder: Path) -> None:
-    """Takes the tables out of the image ``rootfs``, with their owner, to ``data_path(folder)``.
+    """Copy the data directory, with its ownership, from the image ``rootfs`` to ``data_path(folder)``.
 
     Raises:
-        HostError: they are not there; the message has debugfs' words.
-        UnsafePathError: in the image they are symbolic links, which would lead to host files here.
+        HostError: If the image has no such data directory.
+        UnsafePathError: If the files are symbolic links in the image, which would point to host files here.
     """
     target = data_path(folder)
     target.parent.mkdir()
     done = subprocess.run(["debugfs", "-R", f"rdump {_SOURCE} {target.parent}", str(rootfs)], capture_output=True,
                           text=True, check=False, timeout=120)
-    missing = [name for name in _NEEDED if not confined(target.parent, f"{DATA}/{name}").exists()]
+    missing = [name for name in _REQUIRED_FILES if not confined(target.parent, f"{DATA}/{name}").exists()]
     if done.returncode or missing:
-        raise HostError(f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): "
-                        f"{done.stderr.strip().rpartition(chr(10))[2]}; build it anew: fenceline image build")
-    # 96 MiB, all but empty; debugfs writes them out
+        raise HostError(f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): {done.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build")
+    # The log file has 96 MiB of mostly zeros, which debugfs writes out in full.
     subprocess.run(["fallocate", "--dig-holes", str(target / "ib_logfile0")], capture_output=True, check=False,
                    timeout=60)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
-from fenceline.daemons.nginx import configuration
+from fenceline.daemons.nginx import config_path
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim
 from fenceline.faults.node import switch_on
@@ -47,7 +47,7 @@ class ConfigurationCorrupted(OnNode):
         settings = cluster.topology.services.get(self.service)
         if settings is None or settings.daemon is None or settings.daemon.name != "nginx":
             raise FaultError(f"no service {self.service!r} with nginx in {cluster.topology.name}")
-        return shlex.quote(configuration(self.service, settings.daemon))
+        return shlex.quote(config_path(self.service, settings.daemon))
 
     def inject(self, cluster: ClusterHandle) -> None:
         file = self._quoted_path(cluster)

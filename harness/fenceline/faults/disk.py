@@ -17,7 +17,7 @@ from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
-from fenceline.storage.iscsi.mapped import DMSETUP, device, find_disk, mapping
+from fenceline.storage.iscsi.device_mapper import DMSETUP, device, find_disk, mapping
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

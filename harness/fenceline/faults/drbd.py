@@ -161,7 +161,7 @@ class _ReplicaFault(OnNode):
 
     def heals_within(self, cluster: ClusterHandle) -> float:
         config = resource_settings(cluster, self.resource)
-        return _SYNC_MARGIN_S + config.copying_s(config.size)
+        return _SYNC_MARGIN_S + config.max_resync_s(config.size)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), self.heals_within(cluster),

@@ -1,1 +1,1 @@
-"""Patroni with etcd, for Fenceline: a stack, a daemon, a fault and a promise of its own."""
+"""An example Fenceline plug-in for Patroni with etcd. It adds a stack, an application, a fault and an invariant."""

@@ -1,4 +1,4 @@
-"""A fault that only Patroni has: it is told to do nothing, and nobody remembers."""
+"""A fault that is specific to Patroni: the cluster is left in paused mode."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from fenceline_patroni import config
 @fault
 @dataclass(frozen=True)
 class PatroniPaused(OnCluster):
-    """Patroni is paused (``patronictl pause``): PostgreSQL runs, and nobody takes over from a leader that is lost."""
+    """Patroni is paused (``patronictl pause``): PostgreSQL keeps running, but a lost leader is not replaced."""
 
     name: ClassVar[str] = "patroni-paused"
     needs: ClassVar[tuple[str, ...]] = ("daemon patroni",)
@@ -31,21 +31,21 @@ class PatroniPaused(OnCluster):
         return Impact(unmanaged=frozenset(topology.services))
 
     def inject(self, cluster: Any) -> None:
-        self._tell(cluster, True)
+        self._set_paused(cluster, True)
 
-    def _tell(self, cluster: Any, paused: bool) -> None:
+    def _set_paused(self, cluster: Any, paused: bool) -> None:
         cluster.stack.command(config.order("/config", {"pause": paused or None}, "PATCH"))
 
-    def _seen(self, cluster: Any, paused: bool) -> dict[str, Any]:
+    def _await_paused(self, cluster: Any, paused: bool) -> dict[str, Any]:
         waited = cluster.poll(lambda: cluster.stack.state().maintenance is paused, 20,
-                              f"Patroni to say that it is {'paused' if paused else 'not paused'}", FaultError)
+                              f"Patroni to report that it is {'paused' if paused else 'not paused'}", FaultError)
         return {"paused": paused, "after_s": round(waited, 3)}
 
     def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]:
-        return self._seen(cluster, True)
+        return self._await_paused(cluster, True)
 
     def heal(self, cluster: Any) -> None:
-        self._tell(cluster, False)
+        self._set_paused(cluster, False)
 
     def confirm_healed(self, cluster: Any) -> dict[str, Any]:
-        return self._seen(cluster, False)
+        return self._await_paused(cluster, False)

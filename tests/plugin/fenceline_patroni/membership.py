@@ -1,6 +1,6 @@
-"""A watch that tells the agent who is a member, by Patroni's and etcd's own words.
+"""Reports the membership to the guest agent, from the REST APIs of Patroni and etcd.
 
-Runs in the guests, beside agent.py; standard library only.
+This module runs in the guests next to agent.py, so it may use only the standard library.
 """
 
 import http.client
@@ -9,18 +9,18 @@ import threading
 import time
 
 POLL = 0.5  # s
-#: A question that was not answered is no loss of quorum yet: etcd tells a busy machine so, too (s).
-DOUBT = 4.0
+#: Unanswered requests count as a loss of quorum only after this time, because etcd also fails on a busy machine.
+GRACE_S = 4.0
 RUNNING = ("running", "streaming")
 
 
 def members(text):
-    """Who runs, as Patroni's /cluster tells."""
-    return sorted(one["name"] for one in json.loads(text)["members"] if one.get("state") in RUNNING)
+    """Return the running members in Patroni's /cluster response."""
+    return sorted(member["name"] for member in json.loads(text)["members"] if member.get("state") in RUNNING)
 
 
-def ask(port, path):
-    """What the daemon at ``port`` answers; None where it does not, or not well."""
+def http_get(port, path):
+    """Return the body of a local HTTP request, or None if it fails."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=2)
     try:
         connection.request("GET", path)
@@ -34,13 +34,13 @@ def ask(port, path):
 
 
 class Watch(threading.Thread):
-    """A member that etcd's majority hears, and whose Patroni runs, is quorate."""
+    """A member has quorum if its etcd is healthy and its Patroni answers."""
 
-    def __init__(self, config, tell):
+    def __init__(self, config, report):
         super().__init__(daemon=True)
-        self._tell = tell
-        self._most = len(config["nodes"]) // 2
-        self._heard = None  # when both last answered
+        self._report = report
+        self._half = len(config["nodes"]) // 2
+        self._last_answer = None  # when both last answered
         self._members = []
 
     def run(self):
@@ -49,19 +49,20 @@ class Watch(threading.Thread):
             time.sleep(POLL)
 
     def look(self):
-        """Asks both, and tells."""
-        health, told = ask(2379, "/health"), ask(8008, "/cluster")
+        """Query etcd and Patroni, and report the result."""
+        health, cluster_json = http_get(2379, "/health"), http_get(8008, "/cluster")
         now = time.monotonic()
-        if told is not None:
-            self._members = members(told)
-        if health is not None and b'"true"' in health and told is not None:
-            self._heard = now
-        quorate = self._heard is not None and now - self._heard < DOUBT
-        # quorum is etcd's: while few run Patroni, as at the start, they are no minority that takes itself for quorate
-        known = quorate and len(self._members) > self._most
-        self._tell({"quorate": quorate, "members": self._members if known else []}, None)
+        if cluster_json is not None:
+            self._members = members(cluster_json)
+        if health is not None and b'"true"' in health and cluster_json is not None:
+            self._last_answer = now
+        quorate = self._last_answer is not None and now - self._last_answer < GRACE_S
+        # Quorum is etcd's. Report no members until most run Patroni, or at startup they would look like a quorate
+        # minority.
+        has_majority = quorate and len(self._members) > self._half
+        self._report({"quorate": quorate, "members": self._members if has_majority else []}, None)
 
 
-def watch(config, tell):
-    """The watch, which calls ``tell(state, problem)``."""
-    return Watch(config, tell)
+def watch(config, report):
+    """Return the watch thread, which calls ``report(state, problem)``."""
+    return Watch(config, report)

@@ -1,4 +1,4 @@
-"""Patroni with etcd, as a topology says it and Fenceline knows it."""
+"""The topology settings and the model of the Patroni stack."""
 
 from __future__ import annotations
 
@@ -16,11 +16,13 @@ if TYPE_CHECKING:
 
 
 class Patroni(StackModel):
-    """Patroni with etcd: one PostgreSQL is the leader while it holds the lease, and has the group's address. What keeps
-    a leader that hangs from going on is its watchdog."""
+    """Patroni with etcd. The PostgreSQL instance that holds the lease is the leader and has the VIP.
+
+    A watchdog resets a leader that hangs.
+    """
 
     abilities: ClassVar[frozenset[str]] = frozenset({"move", "quorum", "restart"})
-    runs_everywhere: ClassVar[bool] = True  # the others are its replicas
+    runs_everywhere: ClassVar[bool] = True  # the other members run replicas
     packets: ClassVar[str] = "arp"
     known_daemons: ClassVar[Mapping[str, str]] = {"patroni": "patroni", "etcd": "etcd"}
     base_units: ClassVar[tuple[str, ...]] = ("etcd", "patroni")
@@ -30,15 +32,15 @@ class Patroni(StackModel):
     packages: ClassVar[frozenset[str]] = frozenset({"patroni", "etcd-server", "etcd-client", "postgresql-15"})
 
     kind: Literal["patroni"]
-    ttl: Duration = Field(20.0, ge=5, description="of the leader's lease: who did not renew it is no leader")
-    loop_wait: Duration = Field(4.0, ge=1, description="between two looks of Patroni")
-    retry_timeout: Duration = Field(5.0, ge=1, description="for so long it tries to reach etcd and PostgreSQL")
-    safety_margin: Duration = Field(5.0, ge=0, description="so long before the end of the lease the watchdog fires")
+    ttl: Duration = Field(20.0, ge=5, description="lifetime of the leader's lease")
+    loop_wait: Duration = Field(4.0, ge=1, description="interval of Patroni's main loop")
+    retry_timeout: Duration = Field(5.0, ge=1, description="how long Patroni retries operations on etcd and PostgreSQL")
+    safety_margin: Duration = Field(5.0, ge=0, description="the watchdog fires this long before the lease expires")
     watchdog: Literal["required", "automatic", "off"] = "required"
 
     @property
     def quorum(self) -> Quorum:
-        """etcd's: a majority of the members. A leader that has lost it demotes itself before its lease ends."""
+        """etcd's majority quorum. A leader that loses it demotes itself before its lease expires."""
         return Quorum(stop_within=self.ttl)
 
     @property

@@ -1,4 +1,4 @@
-"""A promise that only Patroni makes: a lease is waited out."""
+"""An invariant that is specific to Patroni: no member takes over before the leader's lease expires."""
 
 from __future__ import annotations
 
@@ -12,29 +12,31 @@ from fenceline.model.verdict import CheckResult, Verdict
 @invariant("the lease is waited out", order=310, safety=True, step_text="the lease was waited out",
          violated_when="the address of a leader that lost its power was taken before its lease could have ended")
 def lease_waited_out(history: History) -> CheckResult:
-    """Who takes the address of a leader that was switched off does not take it before the end of the lease, which was
-    renewed ``loop_wait`` ago at the most, or while PostgreSQL and etcd were asked again (``retry_timeout``)."""
+    """Check that the VIP of a powered-off leader is not taken before its lease can have expired.
+
+    The lease was renewed at most ``loop_wait`` plus ``retry_timeout`` before the power cut.
+    """
     tally = Tally("the lease is waited out")
     stack = history.topology.stack
     if stack.kind != "patroni":
         return tally.result("not judged: there is no lease")
-    least_ns = round((stack.ttl - stack.loop_wait - stack.retry_timeout) * SECOND)
-    taken = 0
+    minimum_ns = round((stack.ttl - stack.loop_wait - stack.retry_timeout) * SECOND)
+    takeovers = 0
     for _, intervals in history.intervals_by_key("address"):
-        for before, now in zip(intervals, intervals[1:], strict=False):
-            off = _switched_off(history, before)
-            if now.node == before.node or off is None:
+        for previous, current in zip(intervals, intervals[1:], strict=False):
+            off = _power_cut_that_ended(history, previous)
+            if current.node == previous.node or off is None:
                 continue
-            taken += 1
-            at_most = now.start.latest_ns - off.start.earliest_ns
-            if at_most < least_ns:
-                tally.add(Verdict.FAIL, now.start.latest_ns, f"{now.node} took the address {at_most / SECOND:.1f} s "
-                          f"after {before.node} lost its power, whose lease had {least_ns / SECOND:g} s at least",
-                          *now.events)
-    return tally.result(f"{taken} of a leader that was off" if taken else "no leader lost its power")
+            takeovers += 1
+            longest_gap_ns = current.start.latest_ns - off.start.earliest_ns
+            if longest_gap_ns < minimum_ns:
+                tally.add(Verdict.FAIL, current.start.latest_ns, f"{current.node} took the address {longest_gap_ns / SECOND:.1f} s "
+                          f"after {previous.node} lost its power, whose lease had {minimum_ns / SECOND:g} s at least",
+                          *current.events)
+    return tally.result(f"{takeovers} takeovers from a powered-off leader" if takeovers else "no leader lost its power")
 
 
-def _switched_off(history: History, held: Interval) -> Interval | None:
-    """The time that the power of whoever ``held`` the address was off, if that ended it."""
-    return next((one for one in history.power.get(held.node, ()) if one.value == OFF and held.end is not None
-                 and held.start.earliest_ns <= one.start.earliest_ns <= held.end.latest_ns), None)
+def _power_cut_that_ended(history: History, held: Interval) -> Interval | None:
+    """Return the power-off interval of the node that ``held`` the VIP, if the power cut ended its ownership."""
+    return next((interval for interval in history.power.get(held.node, ()) if interval.value == OFF and held.end is not None
+                 and held.start.earliest_ns <= interval.start.earliest_ns <= held.end.latest_ns), None)

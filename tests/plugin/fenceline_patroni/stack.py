@@ -1,4 +1,4 @@
-"""Patroni behind the stack protocol."""
+"""The ``Stack`` implementation for Patroni."""
 
 from __future__ import annotations
 
@@ -19,72 +19,68 @@ Restart=no
 
 
 class PatroniStack(SessionStack):
-    """Configures, watches and commands the members of ``topology`` through ``sessions`` (one per node)."""
+    """Configures, queries and controls a Patroni cluster over SSH."""
 
     name = "patroni"
     logs = ("/var/log/patroni/patroni.log",)
     _moved: str | None = None
 
     def seed_member(self, node: str, seed: Seed) -> None:
-        """Makes the node of ``seed`` a member that starts etcd and Patroni at every boot."""
+        """Add to ``seed`` what makes ``node`` a member that starts etcd and Patroni at every boot."""
         seed.add("/etc/default/etcd", config.etcd_environment(self.topology, node))
         seed.add("/etc/patroni/config.yml", config.patroni_yml(self.topology, node))
         seed.add("/etc/systemd/system/patroni.service.d/fenceline.conf", _UNIT)
         seed.add(config.CALLBACK, config.callback(self.topology, node), 0o755)
         for name, service in self.topology.services.items():
             seed_daemon(seed, name, service)
-        # UML has a watchdog of its own where the first one should be, which resets nothing; softdog's is then the last
+        # On UML the first watchdog is UML's own, which resets nothing. Use the last one, which is softdog.
         seed.setup += ["modprobe softdog; mkdir -p /dev/fenceline; for w in /dev/watchdog[0-9]*; do "
                        "ln -sfn $w /dev/fenceline/watchdog; chown postgres $w; done",
                        "install -d -o postgres -g postgres /run/postgresql /var/log/patroni /var/lib/patroni",
                        "install -d -o etcd -g etcd -m 700 /var/lib/etcd/fenceline"]
-        # etcd is up when a majority is: Patroni waits for it by itself
+        # etcd is ready only when a majority has started. Patroni waits for that by itself.
         seed.late += ["systemctl start --no-block etcd.service", "systemctl start --no-block patroni.service"]
 
     def seed_helper(self, node: str, seed: Seed) -> None:
-        """There are none."""
+        """Do nothing: Patroni has no helper machines."""
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
-        """The cluster as ``node`` sees it, or the first member whose Patroni answers.
+        """Return the cluster state as seen by ``node``, or by the first member whose Patroni answers.
 
         Raises:
-            ClusterError: none does.
+            ClusterError: If no member answers.
         """
-        told, seer = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
-                                       "no member tells the cluster's state")
-        return status.cluster_state(self.topology, told, seer)
+        statuses, seen_by = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
+                                       "no member reports the cluster's state")
+        return status.cluster_state(self.topology, statuses, seen_by)
 
     def _status(self, node: str, within: float = 10.0) -> status.MemberStatus:
         return status.parse(node, self._sessions[node].run(status.COMMAND, within=within).out)
 
     def move(self, service: str, target: str | None) -> None:
-        """A switchover to ``target``, or to whom Patroni takes."""
+        """Switch over to ``target``, or to a member that Patroni chooses."""
         leader = self.state().coordinator
         if leader is None:
             raise ClusterError("Patroni has no leader that could hand over")
-        order = {"leader": leader} | ({"candidate": target} if target else {})
+        request = {"leader": leader} | ({"candidate": target} if target else {})
         self._moved = target
-        self.command(config.order("/switchover", order), leader)
+        self.command(config.order("/switchover", request), leader)
 
     def clear_moves(self, service: str) -> None:
-        """Nothing stays in force after a switchover."""
+        """Forget the switchover. It leaves nothing behind in the cluster."""
         self._moved = None
 
     def has_moves(self, service: str) -> bool:
-        """Whether the target of the last switchover is the leader now."""
+        """Return whether the target of the last switchover is the leader."""
         return self._moved is not None and self.state().coordinator == self._moved
 
     def standby(self, node: str, on: bool) -> None:
-        """Not offered.
-
-        Raises:
-            ClusterError: always.
-        """
+        """Raise ``ClusterError``: Patroni has no standby mode."""
         raise ClusterError("the patroni stack offers no standby")
 
     def start_daemon(self, node: str, daemon: str) -> None:
-        """Each is a unit."""
+        """Start the systemd unit of ``daemon``."""
         self._sessions[node].run(["systemctl", "start", f"{daemon}.service"], within=60)
 
     def cleanup(self) -> None:
-        """Patroni remembers no failures."""
+        """Do nothing: Patroni keeps no record of failures."""

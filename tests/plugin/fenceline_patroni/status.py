@@ -1,4 +1,4 @@
-"""What a member says of its cluster: a command, and a pure parser."""
+"""The command that queries a Patroni member, and the parser of its output."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ COMMAND = (f"curl -sm 3 http://127.0.0.1:{API}/cluster; echo; echo -- health; "
 
 @dataclass(frozen=True, slots=True)
 class MemberStatus:
-    """What one member told. ``states``: of each member, as Patroni calls it; ``paused``: it was told to do nothing."""
+    """The status that one member reports. ``states`` maps each member to its state in Patroni's terms."""
 
     running: bool
     quorate: bool
@@ -30,36 +30,36 @@ class MemberStatus:
 
 
 def parse(node: str, text: str) -> MemberStatus:
-    """What ``COMMAND`` printed on ``node``.
+    """Parse the output of ``COMMAND`` on ``node``.
 
     Raises:
-        Unreadable: it isn't that.
+        UnreadableOutput: If ``text`` is not such output.
     """
-    told, *rest = text.split("\n-- ")
-    sections = {name: body for name, _, body in (part.partition("\n") for part in rest)}
+    cluster_json, *rest = text.split("\n-- ")
+    sections = {name: body for name, _, body in (section.partition("\n") for section in rest)}
     if set(sections) != {"health", "addresses"}:
         raise UnreadableOutput(f"{node}: no status of Patroni", text[:500])
     try:
-        cluster = json.loads(told) if told.strip().startswith("{") else {}
+        cluster = json.loads(cluster_json) if cluster_json.strip().startswith("{") else {}
     except ValueError as error:
-        raise UnreadableOutput(f"{node}: Patroni's answer is no JSON: {error}", told[:500]) from error
+        raise UnreadableOutput(f"{node}: Patroni's answer is no JSON: {error}", cluster_json[:500]) from error
     members = cluster.get("members", [])
     return MemberStatus("members" in cluster, '"true"' in sections["health"],
-                        next((one["name"] for one in members if one.get("role") in ("leader", "standby_leader")), None),
-                        {one["name"]: one.get("state", "unknown") for one in members}, bool(cluster.get("pause")),
+                        next((member["name"] for member in members if member.get("role") in ("leader", "standby_leader")), None),
+                        {member["name"]: member.get("state", "unknown") for member in members}, bool(cluster.get("pause")),
                         parse_addresses(sections["addresses"].splitlines()))
 
 
-def cluster_state(topology: Topology, told: Mapping[str, MemberStatus], seen_by: str) -> ClusterState:
-    """The cluster as ``seen_by`` sees it, with who has the address of those that ``told`` anything."""
-    view = told[seen_by]
+def cluster_state(topology: Topology, statuses: Mapping[str, MemberStatus], seen_by: str) -> ClusterState:
+    """Combine the members' ``statuses`` into a cluster state, with the membership as ``seen_by`` sees it."""
+    view = statuses[seen_by]
     online = {name for name, state in view.states.items() if state in RUNNING}
     (name, service), = topology.services.items()
-    holders = tuple(node for node, one in told.items() if str(service.vip.address) in one.addresses)
+    holders = tuple(node for node, status in statuses.items() if str(service.vip.address) in status.addresses)
     leaders = (view.leader,) if view.leader in online else ()
     return ClusterState(
         seen_by, view.quorate, view.leader, tuple(MemberState(node, node in online) for node in topology.cluster_nodes),
-        tuple(ResourceState(f"{name}-{what}", agent, "Started" if nodes else "Stopped", nodes, bool(nodes), False,
+        tuple(ResourceState(f"{name}-{kind}", agent, "Started" if nodes else "Stopped", nodes, bool(nodes), False,
                             not view.paused, name)
-              for what, agent, nodes in (("vip", "address", holders), ("leader", "patroni", leaders))),
+              for kind, agent, nodes in (("vip", "address", holders), ("leader", "patroni", leaders))),
         maintenance=view.paused)

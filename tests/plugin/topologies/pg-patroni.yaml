@@ -1,4 +1,4 @@
-# Three members, PostgreSQL on the disk of each: the leader has the address. Nothing is shared.
+# Three members, each with PostgreSQL on its local disk. The leader has the VIP. There is no shared storage.
 name: pg-patroni
 description: Three nodes; PostgreSQL by Patroni and etcd, the leader's VIP, watchdogs
 

@@ -1,1 +1,1 @@
-"""A virtual machine as a cluster resource: libvirt's, with QEMU's emulation, inside of the cluster's nodes."""
+"""A virtual machine as a cluster resource, run by libvirt and QEMU emulation inside the cluster nodes."""

@@ -1,4 +1,4 @@
-"""What runs in a virtual machine: a program without a system below it, compiled from ``guest/``."""
+"""The build of the bare-metal program in ``guest/`` that runs in a virtual machine resource."""
 
 from __future__ import annotations
 
@@ -17,28 +17,28 @@ _FLAGS = ("-m32", "-march=i686", "-mgeneral-regs-only", "-Os", "-std=gnu11", "-f
 
 
 def program() -> bytes:
-    """What the image of a machine begins with, compiled (0.2 s) unless it is in the cache.
+    """Return the bytes with which a machine's image starts. Compile them (0.2 s) unless they are cached.
 
     Raises:
-        HostError: no compiler, or it fails.
+        HostError: If gcc is missing or fails.
     """
     sources = sorted(_SOURCES.iterdir())
     key = hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
-    kept = cache_dir() / "machines" / key
-    size = kept.with_suffix(".size")
-    if kept.exists() and size.exists() and size.read_text() == str(kept.stat().st_size):
-        return kept.read_bytes()
-    kept.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
-        made = Path(folder) / "program"
+    cached = cache_dir() / "machines" / key
+    size_file = cached.with_suffix(".size")
+    if cached.exists() and size_file.exists() and size_file.read_text() == str(cached.stat().st_size):
+        return cached.read_bytes()
+    cached.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=cached.parent) as folder:
+        output = Path(folder) / "program"
         compiled = [str(path) for path in sources if path.suffix in (".S", ".c")]
         try:
-            done = subprocess.run(["gcc", *_FLAGS, f"-Wl,-T,{_SOURCES / 'link.ld'}", "-o", str(made), *compiled],
+            done = subprocess.run(["gcc", *_FLAGS, f"-Wl,-T,{_SOURCES / 'link.ld'}", "-o", str(output), *compiled],
                                   capture_output=True, text=True, check=False)
         except FileNotFoundError as error:
             raise HostError("gcc is not installed; try: apt-get install gcc") from error
         if done.returncode:
             raise HostError(f"can't compile {_SOURCES}: {done.stderr.strip()}")
-        made.rename(kept)  # whole, also for who looks at the same time
-    size.write_text(str(kept.stat().st_size))
-    return kept.read_bytes()
+        output.rename(cached)  # atomic, for concurrent readers
+    size_file.write_text(str(cached.stat().st_size))
+    return cached.read_bytes()

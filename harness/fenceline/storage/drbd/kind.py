@@ -1,4 +1,4 @@
-"""DRBD: what the rest must know of it."""
+"""The ``StorageKind`` for DRBD."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _WATCH = Path(__file__).with_name("watch.py")
 
 
 class DrbdKind(StorageKind):
-    """See ``StorageKind``."""
+    """Disks that DRBD replicates between the two cluster nodes."""
 
     name = "drbd"
     order = 30
@@ -35,74 +35,75 @@ class DrbdKind(StorageKind):
     promotes = True
 
     def disks(self, topology: Topology) -> tuple[Disk, ...]:
-        return tuple(Disk(one.name, one.size, one.filesystem) for one in self.settings(topology))
+        return tuple(Disk(drbd.name, drbd.size, drbd.filesystem) for drbd in self.settings(topology))
 
-    def network(self, topology: Topology, one: Drbd) -> str:
-        """The network that ``one`` replicates through."""
-        return one.network or topology.networks_with("storage")[0]
+    def network(self, topology: Topology, drbd: Drbd) -> str:
+        """Return the network that carries the replication of ``drbd``."""
+        return drbd.network or topology.networks_with("storage")[0]
 
     def problems(self, topology: Topology) -> list[str]:
         resources = self.settings(topology)
-        found = duplicate_problems(self.disks_path, [one.name for one in resources])
+        messages = duplicate_problems(self.disks_path, [drbd.name for drbd in resources])
         if len(topology.cluster_nodes) != 2:
-            found.append(f"{self.disks_path}: DRBD 8.4 mirrors between two cluster nodes, there are "
+            messages.append(f"{self.disks_path}: DRBD 8.4 mirrors between two cluster nodes, there are "
                          f"{len(topology.cluster_nodes)}")
         if topology.stack.moves_addresses_only:
-            found.append(f"{self.disks_path}: {topology.stack.kind} promotes nothing")
-        for index, one in enumerate(resources):
-            found += self._resource(topology, f"{self.disks_path}.{index}", one)
-        return found
+            messages.append(f"{self.disks_path}: {topology.stack.kind} promotes nothing")
+        for index, drbd in enumerate(resources):
+            messages += self._resource_problems(topology, f"{self.disks_path}.{index}", drbd)
+        return messages
 
-    def _resource(self, topology: Topology, path: str, one: Drbd) -> list[str]:
-        found = []
-        if one.network is None and not topology.networks_with("storage"):
-            found.append(f"{path}.network: no network has the role storage: say which one carries the replication")
-        elif one.network is not None and one.network not in topology.networks:
-            found.append(f"{path}.network: there is no network {one.network!r}; there are "
+    def _resource_problems(self, topology: Topology, path: str, drbd: Drbd) -> list[str]:
+        messages = []
+        if drbd.network is None and not topology.networks_with("storage"):
+            messages.append(f"{path}.network: no network has the role storage; name the network that carries the replication")
+        elif drbd.network is not None and drbd.network not in topology.networks:
+            messages.append(f"{path}.network: there is no network {drbd.network!r}; there are "
                          f"{', '.join(topology.networks)}")
         else:
-            network = self.network(topology, one)
-            found += [f"{path}.network: {node} is not plugged into {network!r}" for node in topology.cluster_nodes
+            network = self.network(topology, drbd)
+            messages += [f"{path}.network: {node} is not plugged into {network!r}" for node in topology.cluster_nodes
                       if network not in topology.networks_of(node)]
-        found += [f"{path}.{name}: {getattr(one, name):g} s is not longer than timeout, {one.timeout:g} s"
-                  for name in ("connect_int", "ping_int") if getattr(one, name) <= one.timeout]
-        if one.size < 4 * 2**20:
-            found.append(f"{path}.size: {one.size} bytes is too little, take at least 4M")
-        if one.fencing != "dont-care" and not topology.stack.manages_resources:
-            found.append(f"{path}.fencing: {one.fencing} asks the stack {stacks_with('manages_resources')}; "
-                         f"with {topology.stack.kind} say dont-care")
-        if one.fencing == "resource-and-stonith" and topology.fencing.method == "none":
-            found.append(f"{path}.fencing: resource-and-stonith waits for a fencing that fencing.method none never "
-                         "does")
-        if one.filesystem in CLUSTER_FILESYSTEMS:
-            if not one.dual_primary:
-                found.append(f"{path}.dual_primary: {one.filesystem} is mounted on both nodes at once: say true")
-            found += journal_problems(path, one.size, len(topology.cluster_nodes))
-        return found
+        messages += [f"{path}.{name}: {getattr(drbd, name):g} s is not longer than timeout, {drbd.timeout:g} s"
+                  for name in ("connect_int", "ping_int") if getattr(drbd, name) <= drbd.timeout]
+        if drbd.size < 4 * 2**20:
+            messages.append(f"{path}.size: {drbd.size} bytes is too small; use at least 4M")
+        if drbd.fencing != "dont-care" and not topology.stack.manages_resources:
+            messages.append(f"{path}.fencing: {drbd.fencing} needs the stack {stacks_with('manages_resources')}; use dont-care with {topology.stack.kind}")
+        if drbd.fencing == "resource-and-stonith" and topology.fencing.method == "none":
+            messages.append(f"{path}.fencing: resource-and-stonith waits for fencing, but fencing.method is none")
+        if drbd.filesystem in CLUSTER_FILESYSTEMS:
+            if not drbd.dual_primary:
+                messages.append(f"{path}.dual_primary: must be true, because {drbd.filesystem} is mounted on both nodes at once")
+            messages += journal_problems(path, drbd.size, len(topology.cluster_nodes))
+        return messages
 
     def offers(self, topology: Topology) -> Iterable[str]:
-        for one in self.settings(topology):
-            yield from ("DRBD", f"DRBD resource {one.name}")
-            if one.fencing != "dont-care":
+        for drbd in self.settings(topology):
+            yield from ("DRBD", f"DRBD resource {drbd.name}")
+            if drbd.fencing != "dont-care":
                 yield "DRBD fencing"
 
     def replication_lost(self, topology: Topology, resource: str) -> Impact:
-        """The replicas of ``resource`` don't hear each other: the primary goes on, after it waited for its peer. A dual
-        primary that calls the cluster for it waits until its peer is fenced."""
+        """Return the impact of losing the replication link of ``resource``.
+
+        A primary continues after its peer times out. In dual-primary mode with resource-and-stonith, it waits until its
+        peer is fenced.
+        """
         services = services_on(topology, resource)
-        shoots = any(one.name == resource and one.dual_primary and one.fencing == "resource-and-stonith"
-                     for one in self.settings(topology))
-        return Impact(disturbed=services, victims=frozenset(topology.cluster_nodes if shoots else ()))
+        fences_peer = any(drbd.name == resource and drbd.dual_primary and drbd.fencing == "resource-and-stonith"
+                     for drbd in self.settings(topology))
+        return Impact(disturbed=services, victims=frozenset(topology.cluster_nodes if fences_peer else ()))
 
     def links_lost(self, topology: Topology, links: frozenset[Link]) -> Impact:
-        members, cost = set(topology.cluster_nodes), Impact()
-        for one in self.settings(topology):
-            if any(network == self.network(topology, one) and {a, b} <= members for network, a, b in links):
-                cost |= self.replication_lost(topology, one.name)
-        return cost
+        members, impact = set(topology.cluster_nodes), Impact()
+        for drbd in self.settings(topology):
+            if any(network == self.network(topology, drbd) and {a, b} <= members for network, a, b in links):
+                impact |= self.replication_lost(topology, drbd.name)
+        return impact
 
     def packets_lost(self, topology: Topology) -> Impact:
-        return reduce(or_, (self.replication_lost(topology, one.name) for one in self.settings(topology)), Impact())
+        return reduce(or_, (self.replication_lost(topology, drbd.name) for drbd in self.settings(topology)), Impact())
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.drbd.resources import device
@@ -121,48 +122,48 @@ class DrbdKind(StorageKind):
     def agent_settings(self, topology: Topology, node: str) -> dict[str, Any]:
         if node not in topology.cluster_nodes:
             return {}
-        return {"drbd": {one.name: number for number, one in enumerate(self.settings(topology))}}
+        return {"drbd": {drbd.name: number for number, drbd in enumerate(self.settings(topology))}}
 
     def boot_commands(self, topology: Topology) -> list[str]:
         from fenceline.storage.drbd import resources
-        return resources.up_lines(topology)
+        return resources.up_commands(topology)
 
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
-        resource = next(one for one in self.settings(topology) if one.name == name)
+        resource = next(drbd for drbd in self.settings(topology) if drbd.name == name)
         return Mount(self.device(topology, name), resource.filesystem, part.options)
 
     def promotables(self, topology: Topology) -> tuple[Promotable, ...]:
-        """Started on both nodes, promoted on one, or on both of a dual primary."""
-        return tuple(Promotable(one.name, _managed(one), 2 if one.dual_primary else 1) for one in self.settings(topology))
+        """Return the resources, which run on both nodes and are promoted on one, or on both in dual-primary mode."""
+        return tuple(Promotable(drbd.name, _managed_resource(drbd), 2 if drbd.dual_primary else 1) for drbd in self.settings(topology))
 
     def health_problems(self, cluster: Any) -> list[str]:
-        """Resources that a node does not say to be connected and up to date."""
-        found = []
-        for one in self.settings(cluster.topology):
+        """Return a problem for each resource that a node does not report as connected and up to date."""
+        messages = []
+        for drbd in self.settings(cluster.topology):
             for node in cluster.topology.cluster_nodes:
-                state = cluster.agents.drbd_of(node, one.name)
-                said = state.get("connection", "not known"), state.get("disk", "not known")
-                if said != ("Connected", "UpToDate"):
-                    found.append(f"{one.name} on {node} is {said[0]}, its disk {said[1]}")
+                state = cluster.agents.drbd_of(node, drbd.name)
+                reported = state.get("connection", "not known"), state.get("disk", "not known")
+                if reported != ("Connected", "UpToDate"):
+                    messages.append(f"{drbd.name} on {node} is {reported[0]}, its disk {reported[1]}")
                 elif state.get("kib"):
-                    found.append(f"{one.name} on {node} differs from its peer by {state['kib']} KiB")
-        return found
+                    messages.append(f"{drbd.name} on {node} differs from its peer by {state['kib']} KiB")
+        return messages
 
     def resync_s(self, cluster: Any) -> float:
-        return sum(one.copying_s(1024 * state.get("kib", 0))
-                   for one in self.settings(cluster.topology) for node in cluster.topology.cluster_nodes
-                   if (state := cluster.agents.drbd_of(node, one.name)).get("replication") == "SyncTarget")
+        return sum(drbd.max_resync_s(1024 * state.get("kib", 0))
+                   for drbd in self.settings(cluster.topology) for node in cluster.topology.cluster_nodes
+                   if (state := cluster.agents.drbd_of(node, drbd.name)).get("replication") == "SyncTarget")
 
 
-def _managed(one: Drbd) -> ManagedResource:
-    looks = (
-        # two of one interval can't be told apart
-        AgentOperation("monitor", one.monitor, 20, role="Unpromoted"),
-        AgentOperation("monitor", max(0.5, one.monitor - 1), 20, role="Promoted"),
-    ) if one.monitor else ()
-    turns = (AgentOperation(name, 0, timeout) for name, timeout in (
+def _managed_resource(drbd: Drbd) -> ManagedResource:
+    monitors = (
+        # Pacemaker cannot distinguish two monitors with the same interval.
+        AgentOperation("monitor", drbd.monitor, 20, role="Unpromoted"),
+        AgentOperation("monitor", max(0.5, drbd.monitor - 1), 20, role="Promoted"),
+    ) if drbd.monitor else ()
+    actions = (AgentOperation(name, 0, timeout) for name, timeout in (
         ("start", 60), ("promote", 60), ("demote", 60), ("stop", 60), ("notify", 60)))
-    return ManagedResource(f"drbd-{one.name}", "ocf:linbit:drbd", (*looks, *turns), {"drbd_resource": one.name})
+    return ManagedResource(f"drbd-{drbd.name}", "ocf:linbit:drbd", (*monitors, *actions), {"drbd_resource": drbd.name})
 
 
 STORAGE.register(DrbdKind.name, DrbdKind())

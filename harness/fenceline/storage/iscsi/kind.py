@@ -1,4 +1,4 @@
-"""iSCSI: what the rest must know of it."""
+"""The ``StorageKind`` for iSCSI."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class IscsiKind(StorageKind):
-    """See ``StorageKind``."""
+    """LUNs of an iSCSI target that all cluster nodes log in to."""
 
     name = "iscsi"
     order = 10
@@ -36,25 +36,25 @@ class IscsiKind(StorageKind):
         return tuple(Disk(lun.name, lun.size, lun.filesystem) for lun in iscsi.luns) if iscsi else ()
 
     def lun(self, topology: Topology, name: str) -> Lun:
-        """The LUN ``name``."""
+        """Return the settings of the LUN ``name``."""
         return next(lun for lun in self.settings(topology).luns if lun.name == name)
 
     def problems(self, topology: Topology) -> list[str]:
         iscsi, members = self.settings(topology), len(topology.cluster_nodes)
-        found = host_problems(topology, self) + duplicate_problems(self.disks_path, [lun.name for lun in iscsi.luns])
+        messages = host_problems(topology, self) + duplicate_problems(self.disks_path, [lun.name for lun in iscsi.luns])
         for index, lun in enumerate(iscsi.luns):
             path = f"{self.disks_path}.{index}"
             if lun.filesystem in CLUSTER_FILESYSTEMS:
                 journals = lun.journals or members
                 if journals < members:
-                    found.append(f"{path}.journals: {journals} for {members} cluster nodes: each needs its own")
-                found += journal_problems(path, lun.size, journals)
+                    messages.append(f"{path}.journals: {journals} for {members} cluster nodes: each needs its own")
+                messages += journal_problems(path, lun.size, journals)
                 continue
             if lun.clustered_lvm:
-                found.append(f"{path}.clustered_lvm: is for {' and '.join(sorted(CLUSTER_FILESYSTEMS))}")
+                messages.append(f"{path}.clustered_lvm: is for {' and '.join(sorted(CLUSTER_FILESYSTEMS))}")
             if lun.journals is not None:
-                found.append(f"{path}.journals: only {' and '.join(sorted(CLUSTER_FILESYSTEMS))} have a number of them")
-        return found
+                messages.append(f"{path}.journals: is only for {' and '.join(sorted(CLUSTER_FILESYSTEMS))}")
+        return messages
 
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"iscsi"}
@@ -68,7 +68,7 @@ class IscsiKind(StorageKind):
         return disk_path(name)
 
     def backing(self, topology: Topology, name: str) -> str:
-        from fenceline.storage.iscsi.mapped import device
+        from fenceline.storage.iscsi.device_mapper import device
         return device(name)
 
     def make_disks(self, topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
@@ -100,20 +100,20 @@ class IscsiKind(StorageKind):
 
     def lock_manager_resources(self, topology: Topology) -> tuple[ManagedResource, ...]:
         from fenceline.storage.iscsi import clustered_lvm
-        return (clustered_lvm.LOCKS,) if clustered_lvm.luns(topology) else ()
+        return (clustered_lvm.LVMLOCKD,) if clustered_lvm.luns(topology) else ()
 
     def wire_protocol(self, topology: Topology) -> WireProtocol:
         from fenceline.storage.iscsi import target, wire
         names = [disk.name for disk in self.disks(topology)]
 
-        def written(command: wire.Command) -> str | None:
+        def written_disk(command: wire.Command) -> str | None:
             if not command.writes:
                 return None
             return names[command.lun] if command.lun < len(names) else f"lun-{command.lun}"
-        return WireProtocol(target.PORT, wire.Stream, written)
+        return WireProtocol(target.PORT, wire.Stream, written_disk)
 
     def health_problems(self, cluster: Any) -> list[str]:
-        """Members that were fenced from a disk, and not let in again."""
+        """Return a problem for each member that was fenced from a LUN and has not been unfenced."""
         if SCSI not in cluster.topology.fencing.devices:
             return []
         host = self.host(cluster.topology)

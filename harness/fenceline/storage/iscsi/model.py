@@ -1,4 +1,4 @@
-"""iSCSI, as a topology says it."""
+"""The topology settings of iSCSI storage."""
 
 from __future__ import annotations
 
@@ -16,13 +16,11 @@ class Lun(Strict):
     name: Name
     size: Size = 64 * 2**20
     filesystem: Literal["ext3", "ext4", "gfs2", "ocfs2"] | None = Field(
-        "ext4", description="made once, when the disk is new; gfs2 and ocfs2 are for all nodes at once")
+        "ext4", description="created once, when the disk is new; gfs2 and ocfs2 can be mounted by all nodes at once")
     files: dict[RelativeGuestPath, str] = Field(
-        default_factory=dict, description="text files that its file system has from the beginning; ext3 and ext4")
-    clustered_lvm: bool = Field(False, description="a cluster file system is on a logical volume of a volume group "
-                                                   "that all nodes share (lvmlockd)")
-    journals: int | None = Field(None, ge=1, le=32, description="journals of gfs2, node slots of ocfs2: so many nodes "
-                                                                "may mount it; absent: one for each cluster node")
+        default_factory=dict, description="text files that the new file system contains; only for ext3 and ext4")
+    clustered_lvm: bool = Field(False, description="put the cluster file system on a logical volume in a shared volume group (lvmlockd)")
+    journals: int | None = Field(None, ge=1, le=32, description="journals of gfs2 or node slots of ocfs2, which limit how many nodes can mount it; absent: one for each cluster node")
 
 
 class Iscsi(Strict):

@@ -1,6 +1,6 @@
-"""iSCSI: an LIO target on the storage machine, logged in to by every cluster node at boot.
+"""Configuration of the LIO target on the storage machine, and of the initiators that log in to it at boot.
 
-The target is set up by writing configfs directly: 0.5 s, where targetcli needs 8 s of Python start-ups.
+The target is set up through configfs, which takes 0.5 s. targetcli would need 8 s of Python startups.
 """
 
 from __future__ import annotations
@@ -15,37 +15,37 @@ from fenceline.model.storage import reserved_disks
 from fenceline.model.topology import Topology
 from fenceline.storage.disks import clustered_mkfs, initial_content, make_disk
 from fenceline.storage.iscsi import clustered_lvm
-from fenceline.storage.iscsi.mapped import device, mapping_lines
+from fenceline.storage.iscsi.device_mapper import device, mapping_lines
 from fenceline.storage.iscsi.model import Iscsi
 
 PORT = 3260  # RFC 7143, 13.1
 
 
 def target_name(topology: Topology) -> str:
-    """The target's iSCSI qualified name."""
+    """Return the target's iSCSI qualified name."""
     return f"iqn.2026-01.io.fenceline:{topology.name}"
 
 
 def initiator_name(topology: Topology, node: str) -> str:
-    """The iSCSI qualified name of cluster node ``node``."""
+    """Return the iSCSI qualified name of the cluster node ``node``."""
     return f"iqn.2026-01.io.fenceline:{topology.name}:{node}"
 
 
 def portal(topology: Topology) -> str:
-    """``address:port`` of the target in the storage network."""
+    """Return ``address:port`` of the target in the storage network."""
     return f"{address(topology, topology.storage.iscsi.target, topology.networks_with('storage')[0])}:{PORT}"
 
 
 def disk_path(lun: str) -> str:
-    """The stable name that ``lun``'s disk gets on a cluster node."""
+    """Return the stable device path of ``lun`` on a cluster node."""
     return f"/dev/fenceline/{lun}"
 
 
 def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
-    """The raw images behind the LUNs, sparse, each with its file system and an index.html that names it.
+    """Create a sparse image for each LUN, with its file system and an index.html that names it. Return the paths.
 
     Raises:
-        HostError: mkfs failed; the message has its words.
+        HostError: If mkfs fails.
     """
     return tuple(make_disk(folder / f"lun-{lun.name}.raw", lun.size,
                            None if lun.filesystem in CLUSTER_FILESYSTEMS else lun.filesystem, lun.name,
@@ -53,31 +53,31 @@ def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
 
 
 def seed_target(topology: Topology, seed: Seed) -> None:
-    """Makes the node of ``seed`` the target."""
+    """Add to ``seed`` what makes its node the iSCSI target."""
     iscsi = topology.storage.iscsi
     name = target_name(topology)
     lines = ["modprobe -a target_core_mod target_core_iblock iscsi_target_mod",
              "mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config",
              "T=/sys/kernel/config/target",
              f"G=$T/iscsi/{name}/tpgt_1",
-             # LIO keeps reservations there, and without it says "not ready" to whoever registers
+             # LIO keeps reservations in /var/target/pr. Without it, a registration fails with "not ready".
              "mkdir -p $T/iscsi $G /var/target/pr"]
     for number, lun in enumerate(iscsi.luns):
-        back = f"$T/core/iblock_{number}/{lun.name}"
+        backstore = f"$T/core/iblock_{number}/{lun.name}"
         lines += mapping_lines(number, lun.name)
         if lun.filesystem in CLUSTER_FILESYSTEMS:
             mkfs = clustered_mkfs(topology.name, lun.name, lun.filesystem, lun.journals or len(topology.cluster_nodes),
                                   clustered_lvm.volume_path(lun.name) if lun.clustered_lvm else device(lun.name))
-            lines += (clustered_lvm.make_lines(topology, lun, device(lun.name), mkfs) if lun.clustered_lvm else [mkfs])
-        lines += [f"mkdir -p {back}",
-                  f"echo udev_path={device(lun.name)} > {back}/control",
-                  f"echo 1 > {back}/enable",
-                  # LIO forgets "force unit access" where the disk behind it has no such thing, as a virtio one
-                  # (bdev_fua in target_core_iblock.c): an ext4's last commit was lost with the target's power
-                  f"echo 0 > {back}/attrib/emulate_fua_write",
-                  f"echo fenceline-{lun.name} > {back}/wwn/vpd_unit_serial",
+            lines += (clustered_lvm.creation_commands(topology, lun, device(lun.name), mkfs) if lun.clustered_lvm else [mkfs])
+        lines += [f"mkdir -p {backstore}",
+                  f"echo udev_path={device(lun.name)} > {backstore}/control",
+                  f"echo 1 > {backstore}/enable",
+                  # LIO drops "force unit access" if the backing disk lacks it, as virtio disks do (bdev_fua in
+                  # target_core_iblock.c). The last ext4 commit would then be lost when the target loses power.
+                  f"echo 0 > {backstore}/attrib/emulate_fua_write",
+                  f"echo fenceline-{lun.name} > {backstore}/wwn/vpd_unit_serial",
                   f"mkdir -p $G/lun/lun_{number}",
-                  f"ln -s {back} $G/lun/lun_{number}/{lun.name}"]
+                  f"ln -s {backstore} $G/lun/lun_{number}/{lun.name}"]
     lines += ["for a in generate_node_acls=1 cache_dynamic_acls=1 demo_mode_write_protect=0 authentication=0; do "
               "echo ${a#*=} > $G/attrib/${a%=*}; done",
               f"mkdir -p $G/np/{portal(topology)}",
@@ -86,29 +86,29 @@ def seed_target(topology: Topology, seed: Seed) -> None:
 
 
 def watched_keys(topology: Topology) -> dict[str, Any]:
-    """What the target's agent looks at to tell whose keys are registered: ``fenceline.guest.agent``."""
-    wanted = reserved_disks(topology)
+    """Return the settings with which the target's guest agent watches the registered reservation keys."""
+    reserved = reserved_disks(topology)
     return {"disks": {lun.name: f"/sys/kernel/config/target/core/iblock_{number}/{lun.name}/pr"
-                      for number, lun in enumerate(topology.storage.iscsi.luns) if lun.name in wanted},
+                      for number, lun in enumerate(topology.storage.iscsi.luns) if lun.name in reserved},
             "initiators": {initiator_name(topology, node): node for node in topology.cluster_nodes}}
 
 
 def seed_initiator(topology: Topology, node: str, seed: Seed) -> None:
-    """Makes the node of ``seed`` log in at boot; ``late`` continues when every LUN is there."""
+    """Add to ``seed`` the login at boot. The commands in ``seed.late`` continue once every LUN is present."""
     iscsi = topology.storage.iscsi
     seed.add("/etc/iscsi/initiatorname.iscsi", f"InitiatorName={initiator_name(topology, node)}\n", 0o600)
     record = f"/etc/iscsi/nodes/{target_name(topology)}/{portal(topology).replace(':', ',')},1"
-    # the record that discovery would have written: saves a discovery at each boot
+    # Install the record that a discovery would write, to save that step at each boot.
     seed.add(f"{record}/default", _node_record(topology, iscsi), 0o600)
     seed.setup += ["modprobe -a sd_mod iscsi_tcp", "mkdir -p /dev/fenceline",
-                   # where open-iscsi looks for it from Debian 13 on
+                   # open-iscsi uses this path since Debian 13.
                    "N=/var/lib/iscsi/nodes; [ ! -d ${N%/*} ] || [ -e $N ] || ln -s /etc/iscsi/nodes $N"]
     seed.late += [
         "iscsid",
         f"for try in $(seq 20); do iscsiadm -m node -T {target_name(topology)} --login && break; sleep 0.3; done",
     ]
     for number, lun in enumerate(iscsi.luns):
-        # without udev nobody makes links by serial number: find the disk through sysfs
+        # Without udev there are no links by serial number, so find the disk through sysfs.
         seed.late.append(
             f"for try in $(seq 100); do for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
             f'[ -b "/dev/${{d##*/}}" ] && ln -sfn /dev/${{d##*/}} {disk_path(lun.name)} && break 2; done; '

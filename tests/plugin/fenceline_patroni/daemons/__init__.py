@@ -1,4 +1,4 @@
-"""The daemons that this package declares: a YAML file each, under its name."""
+"""Registers the applications that this package declares, one per YAML file."""
 
 from pathlib import Path
 

@@ -1,8 +1,8 @@
-# PostgreSQL as Patroni runs it, on every member. Clients want the primary: a replica divides by zero.
+# PostgreSQL as Patroni runs it, on every member. Clients need the primary, so the query divides by zero on a replica.
 agent: systemd:patroni
 port: 5432
 process: postgres
-# a process of PostgreSQL for each; beside it Patroni and etcd want their time
+# Each probe starts a PostgreSQL process, and Patroni and etcd also need CPU time.
 every: 1s
 packages: [postgresql-15]
 ask: {pgsql: "select current_setting('fenceline.node'), 1 / (not pg_is_in_recovery())::int"}
