@@ -228,14 +228,14 @@ def test_the_options_of_a_command_on_a_node_are_its_own():
         (["kernel", "path"], 1, "fenceline kernel build"),
         (["judge", "/nonexistent"], 2, "no run '/nonexistent'"),
         (["up", "nonsense"], 2, "no topology 'nonsense'"),
-        (["up", "web-iscsi", "--name", "a b"], 1, "'a b' can't name a cluster"),
+        (["up", "web-iscsi", "--name", "a b"], 1, "'a b' is not a valid cluster name"),
         (["topology", "check", "nonsense"], 2, "no topology 'nonsense'"),
         (["topology", "check", __file__], 2, "test_cli.py: a topology's file ends in .yaml or .yml"),
         # 1 is an answer of these: what goes wrong is none
         (["compare", "nowhere", "b"], 2, "nowhere: no such history or folder of runs"),
         (["compare", __file__, "b"], 2, "test_cli.py: not a history: file is not a database"),
-        (["chaos", "replay", str(ROOT / "docs")], 2, "docs: neither a schedule nor a run is in it: name a"),
-        (["chaos", "shrink", "cut.feature"], 2, "cut.feature: play the scenario first"),
+        (["chaos", "replay", str(ROOT / "docs")], 2, "docs: contains neither a schedule nor a run: name a"),
+        (["chaos", "shrink", "cut.feature"], 2, "cut.feature: run the scenario first"),
         (["init", __file__], 1, "test_cli.py/features: Not a directory"),
         (["chaos", "run", "web-iscsi", "--dry-run", "--service", "db"], 2,
          "service: the topology 'web-iscsi' has no 'db'; there are web"),
@@ -297,7 +297,7 @@ def test_what_was_interrupted_proved_less_than_was_asked_for(tmp_path, monkeypat
 
     @contextlib.contextmanager
     def stage(*_, **__):
-        yield SimpleNamespace(play=play)
+        yield SimpleNamespace(run=play)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(chaos, "console_runner", stage)
     assert main(["chaos", "run", "web-iscsi", "--for", "1h"]) == 130
@@ -308,7 +308,7 @@ def test_a_mistake_in_fenceline_is_no_traceback_unless_asked_for(monkeypatch, ca
     monkeypatch.setattr(control, "find", lambda *_: 1 / 0)
     assert main(["status"]) == 1
     said = capsys.readouterr().err
-    assert "a mistake in Fenceline: ZeroDivisionError" in said and "Traceback" not in said
+    assert "internal error: ZeroDivisionError" in said and "Traceback" not in said
     monkeypatch.setenv("FENCELINE_DEBUG", "1")
     with pytest.raises(ZeroDivisionError):
         main(["status"])

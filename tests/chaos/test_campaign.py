@@ -115,14 +115,14 @@ def test_an_episode_that_waits_for_a_cpu_does_not_hang(monkeypatch, took, hangs)
     """Seen: three in a row were ended as hanging, on a CPU that a soak had nearly for itself."""
     waited = 95 if took < 200 else 10**6  # of many tasks together it may be any time
     monkeypatch.setattr(pool, "waited_ns", lambda tasks: {name: {1: waited * 10**9} for name in tasks})
-    hand = pool._WorkerState(SimpleNamespace(pid=1), SimpleNamespace(within=20.0), HOST_CLOCK.now() - took,
+    hand = pool._WorkerState(SimpleNamespace(pid=1), SimpleNamespace(timeout_s=20.0), HOST_CLOCK.now() - took,
                       initial_cpu_wait={"": {1: 5 * 10**9}})
     assert hand.is_overdue() is hangs
 
 
 def test_workers_that_all_die_end_it(tmp_path):
     night = Night(tmp_path / "night", {str(number): "die" for number in range(6)})
-    with pytest.raises(HostError, match="3 workers after each other ended"):
+    with pytest.raises(HostError, match="3 workers in a row ended"):
         night.run()
 
 
@@ -194,7 +194,7 @@ def test_the_time_that_was_spent_counts_over_sessions(tmp_path):
 
 def test_another_plan_is_refused(tmp_path):
     CampaignStore(tmp_path, PLAN).close()
-    with pytest.raises(CampaignFileError, match="begun with another plan"):
+    with pytest.raises(CampaignFileError, match="started with another plan"):
         CampaignStore(tmp_path, PLAN.model_copy(update={"seed": 9}))
     (tmp_path / "bad").mkdir()
     (tmp_path / "bad" / "campaign.sqlite").write_text("no database at all, but long enough to be looked at as one" * 50)
@@ -218,7 +218,7 @@ def test_the_budget_of_the_disk_is_kept_to_and_the_first_of_each_kind_goes_last(
     kept = {path.parent.parent.name for path in night.folder.glob(f"{EPISODES}/*/run/events.jsonl")}
     first = next(entry.number for entry in night.append_client.episodes() if entry.outcome.failed)
     assert f"{first:05d}" in kept and len(kept) < 6
-    assert any("the disk's budget" in line for line in night.lines)
+    assert any("disk limit reached" in line for line in night.lines)
 
 
 def test_what_is_small_stays_before_all_goes(tmp_path):
@@ -263,10 +263,10 @@ def test_findings_are_new_then_known_then_gone(tmp_path):
     assert first.status == 1 and page.index("Findings") < page.index("Coverage") < page.index("Episodes")
     second, page = stock(tmp_path, "night-2", {"3": "fail"})
     assert [(one.is_new, one.first, one.campaign_count) for one in second.findings] == [(False, "night-1", 2)]
-    assert [one.kind for one in second.gone] == ["single mount | fencing | stun + power-off"]
+    assert [one.kind for one in second.vanished] == ["single mount | fencing | stun + power-off"]
     assert second.status == 0 and ">gone<" in page and ">known<" in page
     third, _ = stock(tmp_path, "night-3", {})
-    assert not third.findings and [one.kind for one in third.gone] == ["single mount | fencing | stun + hang"]
+    assert not third.findings and [one.kind for one in third.vanished] == ["single mount | fencing | stun + hang"]
 
 
 def test_a_finding_whose_run_folder_is_gone_has_no_link(tmp_path):
@@ -297,8 +297,8 @@ def test_too_little_is_told(tmp_path):
 
 def test_an_episode_that_was_cut_off_is_counted_as_that(tmp_path):
     found, _ = stock(tmp_path, "night-1", {"1": "fail"})
-    cut_off = replace(found, entries=(*found.entries[:-1], replace(found.entries[-1], outcome=None)))
-    assert cut_off.tally == "6 episodes: 4 PASS, 1 FAIL, 1 not played to its end"
+    cut_off = replace(found, episodes=(*found.episodes[:-1], replace(found.episodes[-1], outcome=None)))
+    assert cut_off.tally == "6 episodes: 4 PASS, 1 FAIL, 1 unfinished"
 
 
 def test_nothing_is_gone_from_a_topology_that_was_not_played(tmp_path):

@@ -82,7 +82,7 @@ def test_what_is_grown_is_not_the_same_again(repertoire):
 
 def test_what_was_aimed_at_is_worth_less_though_it_was_never_hit(repertoire):
     guide = Guide()
-    aimed = repertoire.expected(guide.schedule(repertoire, 1, 60))
+    aimed = repertoire.predicted_hits(guide.schedule(repertoire, 1, 60))
     assert aimed and all(guide.prefer(hit) < Guide().prefer(hit) for hit in aimed)
 
 

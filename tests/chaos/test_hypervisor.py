@@ -66,7 +66,7 @@ def test_its_machines_are_libvirt_s_unless_another_driver_is_named(tmp_path, uri
 
 
 @pytest.mark.parametrize(("changes", "said"), [
-    ({"code": "0815"}, "node7 is no good: its code is 0815, here it is"),
+    ({"code": "0815"}, "node7 is refused: its code is 0815, here it is"),
     ({"guest image": "other"}, "its guest image is other")])
 def test_another_fenceline_is_refused(tmp_path, uri, changes, said):
     done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(**changes)))
@@ -78,7 +78,7 @@ def test_a_host_without_fenceline_is_told_with_what_it_said(tmp_path, uri):
     (tmp_path / "there").unlink()
     done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", where))
     assert done.code == pytest.ExitCode.USAGE_ERROR and "Traceback" not in done.output
-    assert "node7 plays no scenarios" in done.output and "not found" in done.output
+    assert "node7 cannot run scenarios" in done.output and "not found" in done.output
     assert "fenceline image build" in done.output
 
 
@@ -96,7 +96,7 @@ def test_what_comes_back_and_can_t_be_written_is_told_and_the_next_order_is_take
             told.append(host.next_message(PATIENCE))
     finally:
         host.close()
-    assert told[0].has_exited and told[0].text.startswith("what came back can't be kept: ") and "no-folder" in told[0].text
+    assert told[0].has_exited and told[0].text.startswith("the worker's files cannot be saved: ") and "no-folder" in told[0].text
     assert told[1].outcome == "played" and host.free == [0]
 
 

@@ -55,7 +55,7 @@ def test_a_run_that_does_not_name_its_topology_is_played_on_its_own_copy(tmp_pat
     assert topology_of(schedule_of_run(saved(tmp_path, COURSE))) == load_topology("web-iscsi")
 
 
-@pytest.mark.parametrize(("events", "said"), [([at(1, "broken")], "never was ready"),
+@pytest.mark.parametrize(("events", "said"), [([at(1, "broken")], "never became ready"),
                                               ([READY, at(20, "healing")], "no fault was injected")])
 def test_a_run_without_a_course_is_refused(tmp_path, events, said):
     with pytest.raises(ScheduleError, match=said):

@@ -88,7 +88,7 @@ def test_what_does_not_fit_the_topology_is_said_all_at_once(web):
 def test_a_topology_that_has_changed_since_is_refused(by_hand, web):
     known = by_hand.model_copy(update={"topology_key": topology_key(web)})
     assert topology_of(known).name == "web-iscsi"
-    with pytest.raises(ScheduleError, match="has changed since this schedule was drawn"):
+    with pytest.raises(ScheduleError, match="has changed since this schedule was generated"):
         topology_of(known.model_copy(update={"changes": {"services": {"web": {"failover_budget": "20s"}}}}))
     with pytest.raises(ScheduleError, match="service: the topology 'web-iscsi' has no 'mail'"):
         topology_of(by_hand.model_copy(update={"service": "mail"}))

@@ -115,7 +115,7 @@ def test_runs_that_say_nothing_are_no_answer(web):
 
 
 def test_one_that_does_not_fail_again_is_told(web):
-    with pytest.raises(NotReproducedError, match=r"no promise broke in none of 5 runs \(the rate is below 43 %\)") as error:
+    with pytest.raises(NotReproducedError, match=r"an invariant was violated in none of 5 runs \(the rate is below 43 %\)") as error:
         Shrinker(Fake(lambda schedule: False)).shrink(long_one(web, POWER))
     assert error.value.status == 3
 

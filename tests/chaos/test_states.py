@@ -59,7 +59,7 @@ def test_all_is_well(log):
     assert log.state is State.STEADY and log.course.role(A) == "serves" and log.course.role(B) == "stands by"
     assert log.course.role(S) == "storage" and log.course.role(None) == "cluster"
     assert log.course.role(B, "fence-device-dead") == "fencing device"
-    assert log.course.serving("web") == A
+    assert log.course.active_node("web") == A
 
 
 def test_a_node_that_died_is_being_detected_until_the_other_misses_it(log):
@@ -140,14 +140,14 @@ def test_without_a_coordinator_it_is_electing(log):
 
 def test_nobody_serves_when_the_last_answer_is_old(log):
     log.silent(3)
-    assert log.course.serving("web") is None
+    assert log.course.active_node("web") is None
 
 
 def test_the_course_is_the_same_live_and_from_the_file(log):
     log.at(0, A, "power.off", why="power_off").at(1, B, "quorum", quorate=True, members=[B]).silent()
     log.at(0.1, A, "bmc.request", action="off").at(0.4, A, "power.off", why="fence").holds(B).after(2).serves(B)
-    assert track_states(log.events, log.course.topology).states == log.course.seen
-    assert log.course.seen[:2] == ["forming", "steady"] and log.course.seen[-1] == "degraded"
+    assert track_states(log.events, log.course.topology).states == log.course.states
+    assert log.course.states[:2] == ["forming", "steady"] and log.course.states[-1] == "degraded"
 
 
 def test_a_course_is_told_by_its_states_and_not_by_how_often_a_membership_formed():

@@ -61,7 +61,7 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
     assert main(["up", "web-iscsi"]) == 1
     assert "is up already" in capsys.readouterr().err
 
-    assert main(["step", "1s"]) == 1 and "its time goes on by itself" in capsys.readouterr().err
+    assert main(["step", "1s"]) == 1 and "runs in real time" in capsys.readouterr().err
     assert main(["status"]) == 0
     said = capsys.readouterr().out
     for words in (

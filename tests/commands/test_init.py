@@ -94,7 +94,7 @@ def test_nothing_is_written_over(tmp_path, capsys, name):
     (tmp_path / name).write_text("mine")
     assert main(["init", str(tmp_path), "--ci", "jenkins"]) == 1
     said = capsys.readouterr().err
-    assert f"in the way in {tmp_path}: {name}; nothing was written" in said and said.count("\n") == 1
+    assert f"{tmp_path} already has {name}; nothing was written" in said and said.count("\n") == 1
     assert files(tmp_path) == {name} and (tmp_path / name).read_text() == "mine"
 
 

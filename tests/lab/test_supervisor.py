@@ -336,7 +336,7 @@ class TestRequests:
         assert self.events_of(entry).count("fault.begin") == before
 
     def test_nonsense_does_not_end_it(self, entry, state):
-        with pytest.raises(control.RequestFailedError, match="not a request"):
+        with pytest.raises(control.RequestFailedError, match="unknown request"):
             control.request(entry, "explode")
         with pytest.raises(control.RequestFailedError, match="TypeError"):
             control.request(entry, "heal", wrong=1)
@@ -378,5 +378,5 @@ def test_everybody_who_asks_for_the_end_is_answered(tmp_path):
 
 @pytest.mark.parametrize("name", ["", "a/b", "../x", "a" * 32, "-x", "a\n"])
 def test_a_name_that_is_no_name_is_refused(name):
-    with pytest.raises(control.ControlError, match="can't name a cluster"):
+    with pytest.raises(control.ControlError, match="is not a valid cluster name"):
         control.NameLock(name)

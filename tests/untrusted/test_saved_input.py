@@ -57,7 +57,7 @@ def write_schedule(path, **fields):
 def refusal(capsys, *arguments):
     assert main(list(map(str, arguments))) != 0
     message = capsys.readouterr().err
-    assert "a mistake in Fenceline" not in message and SECRET not in message
+    assert "internal error" not in message and SECRET not in message
     return message
 
 
@@ -182,7 +182,7 @@ def test_a_malformed_run_gets_a_message(name, text, tmp_path, capsys):
     runs = ("--runs-dir", str(run.parent))
     for command in (replay(run), ("judge", str(run)), ("matrix", *runs), ("report", *runs)):
         main(command)
-        assert "a mistake in Fenceline" not in capsys.readouterr().err
+        assert "internal error" not in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("kind", "data"), [
@@ -250,7 +250,7 @@ def test_a_resumed_campaign_follows_no_link_out_of_its_folder(name, tmp_path, ho
 def test_the_run_folders_of_a_resumed_campaign_are_inside_it(tmp_path, host):
     ledger, _ = write_campaign(tmp_path / "mail")
     ledger.end(0, Outcome(Verdict.PASS, "", folder=str(host)), 1)
-    assert next(ledger.entries()).outcome.folder == str(tmp_path / "mail/episodes/00000/host")
+    assert next(ledger.episodes()).outcome.folder == str(tmp_path / "mail/episodes/00000/host")
 
 
 def test_a_deeply_nested_line_from_a_guest_is_noise():

@@ -1,0 +1,1 @@
+"""Generates schedules from a seed."""

@@ -1,0 +1,1 @@
+"""A campaign's summary and reports."""

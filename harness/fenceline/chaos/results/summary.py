@@ -115,7 +115,7 @@ def summarize(name: str, episodes: Sequence[Episode], history: ChaosHistory, req
         history.record_finding(name, topology, kind, len(failures), failures[-1].outcome.folder)
     records = history.findings()
     earlier = sorted({campaign for campaign, *_ in records if campaign < name})
-    findings = [replace(_finding(records, *kind, name), again=confirmations.get(kind, "")) for kind in sorted(failures_by_key)]
+    findings = [replace(_finding(records, *kind, name), confirmation=confirmations.get(kind, "")) for kind in sorted(failures_by_key)]
     judged = {topology_of_episode(episode) for episode in episodes
               if episode.outcome is not None and episode.outcome.verdict in (Verdict.PASS, Verdict.FAIL)}
     previous_keys = [(topology, kind) for campaign, topology, kind, *_ in records

@@ -1,0 +1,1 @@
+"""The processes and hosts that run episodes and scenarios for a client."""

@@ -58,10 +58,10 @@ def distributed() -> Any:
         HostError: If it is not installed.
     """
     try:
-        import distributed as found
+        import distributed as package
     except ImportError as error:
         raise HostError("a fleet needs dask.distributed: pip install distributed") from error
-    return found
+    return package
 
 
 def unreachable(scheduler: str, error: BaseException) -> HostError:
@@ -155,7 +155,7 @@ def _run_in_pool(job: Job) -> str:
         if is_cancelled(job.session):
             raise HostError("it was cancelled")
         worker = pool.best_for(job.topology)
-        pool.give(worker, job)
+        pool.submit(worker, job)
         waiting[worker] = inbox
     while True:
         with lock:
@@ -165,7 +165,7 @@ def _run_in_pool(job: Job) -> str:
                 if is_cancelled(job.session):
                     pool.interrupt(worker)
                 message = pool.next_message(0.2)
-                if message is not None and (message.outcome or message.gone) and message.worker in waiting:
+                if message is not None and (message.outcome or message.has_exited) and message.worker in waiting:
                     waiting.pop(message.worker).put(message)
         try:
             result = inbox.get(timeout=0.05)
