@@ -1,2 +1,4 @@
-"""Everything that a feature may say, in modules of an entry point of ``fenceline.steps``: pytest knows their sentences
-wherever the feature is."""
+"""The step definitions that ship with Fenceline.
+
+They are registered through the ``fenceline.steps`` entry point, so pytest finds them for any feature file.
+"""

@@ -1,4 +1,6 @@
-"""The sentences of cluster file systems: all write, whoever loses another freezes, and all read the same."""
+"""Steps about cluster file systems: all nodes write, survivors freeze until a lost node is fenced, and all read the
+same data.
+"""
 
 from __future__ import annotations
 
@@ -8,100 +10,105 @@ from fenceline.judge.cluster_fs import STOPPING_NS, cluster_fs_losses
 from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event, good_reply
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.then import assert_promise
-from fenceline.steps.words import phrase, then, when
+from fenceline.steps.assertions import assert_invariant
+from fenceline.steps.patterns import phrase, then, when
 
 
 def written_through(service: str, node: str, since_ns: int):
-    """A predicate: ``node`` acknowledged a record of ``service`` that was sent after ``since_ns``."""
+    """Return a predicate for records of a service that were sent after ``since_ns`` and acknowledged by ``node``."""
     return good_reply(service, since_ns, node, "append")
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> on every node within <seconds>"))
 def acknowledged_everywhere(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
     for node in context.cluster.topology.cluster_nodes:
-        seen: list[Event] = []
-        written = written_through(service, node, context.moments.last_fault_ns)
+        acknowledged: list[Event] = []
+        is_written = written_through(service, node, context.moments.last_fault_ns)
 
-        def enough(event: Event, seen: list[Event] = seen, written=written) -> bool:
-            if written(event):
-                seen.append(event)
-            return len(seen) >= int(count)
-        context.await_event(enough, float(seconds), f"{count} records of {service} acknowledged by {node}")
+        def has_enough(event: Event, acknowledged: list[Event] = acknowledged, is_written=is_written) -> bool:
+            if is_written(event):
+                acknowledged.append(event)
+            return len(acknowledged) >= int(count)
+        context.await_event(has_enough, float(seconds), f"{count} records of {service} acknowledged by {node}")
 
 
 @then(phrase(r"<service> is written through <node> again within <seconds>"))
 def written_again(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
-    """After it lost another node: what it acknowledged before it noticed is no going on. If a fault was healed last, or
-    fencing by hand was last, the loss was before that."""
+    """Assert that a node acknowledges a record after it has lost another node.
+
+    Records from before it noticed the loss do not count. If the last action was a heal or a manual fencing, the loss
+    precedes that action.
+    """
     name, topology = context.node(node), context.cluster.topology
 
     def is_loss(event: Event) -> bool:
         return (event.kind == "quorum" and event.node == name
                 and not set(topology.cluster_nodes) <= set(event.data["members"]))
     events = context.run.log.events()
-    loses = any(event.kind == "fault.begin" and event.data["fault"] != ManualFencing.name
+    expects_new_loss = any(event.kind == "fault.begin" and event.data["fault"] != ManualFencing.name
                 and event.t_ns >= context.moments.last_fault_ns for event in events)
-    before = [] if loses else [event for event in events if is_loss(event)]
-    lost = before[-1] if before else context.since_fault.expect_event(is_loss, float(seconds), f"{name} to lose another node")
-    written = context.since_fault.expect_event(written_through(service, name, lost.t_ns), float(seconds),
+    earlier_losses = [] if expects_new_loss else [event for event in events if is_loss(event)]
+    loss_event = earlier_losses[-1] if earlier_losses else context.since_fault.expect_event(is_loss, float(seconds), f"{name} to lose another node")
+    written = context.since_fault.expect_event(written_through(service, name, loss_event.t_ns), float(seconds),
                                       f"{service} written through {name}")
     for _, loss in cluster_fs_losses(build_history(context.run.log.events(), topology)):
-        if loss.survivor == name and loss.seen.t_ns == lost.t_ns:
-            context.progress(f"  {name} wrote again {(written.t_ns - lost.t_ns) / 1e9:.2f} s after it lost {loss.lost}")
+        if loss.survivor == name and loss.seen.t_ns == loss_event.t_ns:
+            context.progress(f"  {name} wrote again {(written.t_ns - loss_event.t_ns) / 1e9:.2f} s after it lost {loss.lost}")
 
 
 @then(phrase(r"<service> is frozen on <node> for <seconds>"))
 def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
-    """From now on, or from when the lock manager must have heard of the last change in the membership: the daemon
-    answers, a record is waited for, and none is acknowledged."""
+    """Assert that the application answers, but acknowledges none of the records that it receives.
+
+    The period starts now, or once the lock manager must have seen the last membership change, whichever is later.
+    """
     name = context.node(node)
-    told = [event.t_ns for event in context.run.log.events() if event.kind == "quorum" and event.node == name]
-    now = context.clock.now_ns()
-    since = max(now, max(told, default=0) + STOPPING_NS)
-    within = float(seconds) + (since - now) / 1e9
+    membership_times_ns = [event.t_ns for event in context.run.log.events() if event.kind == "quorum" and event.node == name]
+    now_ns = context.clock.now_ns()
+    since_ns = max(now_ns, max(membership_times_ns, default=0) + STOPPING_NS)
+    within = float(seconds) + (since_ns - now_ns) / 1e9
     try:
-        event, waited = context.run.log.wait_for(written_through(service, name, since), within,
-                                               f"{service} to be written through {name}", since)
+        event, waited = context.run.log.wait_for(written_through(service, name, since_ns), within,
+                                               f"{service} to be written through {name}", since_ns)
     except Timeout:
         pass
     else:
         raise AssertionError(f"{service} is not frozen on {name}: record {event.data['id']} was acknowledged "
                              f"{waited:.1f} s after this step began")
-    # silence is no proof: somebody must have tried, on a node that was there
-    tried = [event for event in context.run.log.events() if event.kind == "append" and event.data["service"] == service
-             and event.data.get("to") == name and event.t_ns > since]
-    if not tried:
-        raise AssertionError(f"{service}: no record was given to {name} in these {seconds} s, so nothing froze")
+    # The absence of acknowledgements proves nothing unless a record was sent to this node.
+    attempts = [event for event in context.run.log.events() if event.kind == "append" and event.data["service"] == service
+             and event.data.get("to") == name and event.t_ns > since_ns]
+    if not attempts:
+        raise AssertionError(f"{service}: no record was sent to {name} in these {seconds} s, so nothing froze")
     context.from_now.expect_reply(service, name)
 
 
 @then("the cluster file system froze until the lost node was fenced")
 def froze(context: ScenarioContext) -> None:
-    assert_promise(context, "cluster file system freezes")
+    assert_invariant(context, "cluster file system freezes")
     history = build_history(context.run.log.events(), context.cluster.topology)
-    lost = cluster_fs_losses(history)
-    if not lost:
+    losses = cluster_fs_losses(history)
+    if not losses:
         raise AssertionError("no node was lost that had a cluster file system mounted: nothing had to freeze")
-    # silence is no proof: somebody must have tried
+    # The absence of acknowledgements proves nothing unless a record was sent.
     if not any(event.kind == "append" and event.data["service"] == service
                and event.data.get("to") == loss.survivor and event.data["sent_ns"] < loss.until_ns(history)
-               and event.t_ns > loss.seen.t_ns for service, loss in lost for event in history.events):
-        service, loss = lost[0]
+               and event.t_ns > loss.seen.t_ns for service, loss in losses for event in history.events):
+        service, loss = losses[0]
         raise AssertionError(f"{loss.survivor} was given no record of {service} after it lost {loss.lost}, so nothing "
                              "shows that it froze")
 
 
 @then(phrase(r"every node reads the same of <service>"))
 def reads_the_same(context: ScenarioContext, service: str) -> None:
-    since = context.clock.now_ns()
+    since_ns = context.clock.now_ns()
     context.cluster.append_client.read_back(service)
-    read = {event.data.get("from") for event in context.run.log.events()
-            if event.kind == "ledger.read" and event.data["service"] == service and event.data["sent_ns"] >= since}
-    missing = [node for node in context.cluster.topology.cluster_nodes if node not in read]
+    read_through = {event.data.get("from") for event in context.run.log.events()
+            if event.kind == "ledger.read" and event.data["service"] == service and event.data["sent_ns"] >= since_ns}
+    missing = [node for node in context.cluster.topology.cluster_nodes if node not in read_through]
     if missing:
-        raise AssertionError(f"the ledger of {service} could not be read through {', '.join(missing)}")
-    assert_promise(context, "same on every node")
+        raise AssertionError(f"the records of {service} could not be read through {', '.join(missing)}")
+    assert_invariant(context, "same on every node")
 
 
 @then(phrase(r"the nodes read different things of <service>"))

@@ -1,4 +1,4 @@
-"""The sentences of DRBD: its link, its replicas, split brains, and what a protocol may lose."""
+"""Steps about DRBD: roles, replicas, split brains, and the records that a replication protocol may lose."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from fenceline.model.event import Event, is_event
 from fenceline.scenario.anchors import replica_behind
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.then import assert_promise
-from fenceline.steps.words import phrase, then, when
+from fenceline.steps.assertions import assert_invariant
+from fenceline.steps.patterns import phrase, then, when
 
 _DRBD = r'"(?P<drbd>[^"]+)"'
 
@@ -39,7 +39,7 @@ def is_behind(context: ScenarioContext, count: str, seconds: str) -> None:
     context.await_event(replica_behind(int(count)), float(seconds), f"a replica to be {count} blocks behind")
 
 
-#: What crm-fence-peer.sh gives when the cluster keeps the peer from being promoted: 4, or 5 and 7 (it is down, fenced).
+#: Exit codes of crm-fence-peer.sh that mean that the peer cannot be promoted: 4 (outdated), 5 (down) and 7 (fenced).
 _PEER_FENCED = (4, 5, 7)
 
 
@@ -49,7 +49,7 @@ def peer_fenced(context: ScenarioContext, drbd: str, seconds: str) -> None:
     context.await_event(lambda event: (event.kind == "drbd.helper" and event.data["resource"] == drbd
                                      and event.data["helper"] == "fence-peer"
                                      and event.data["status"] in _PEER_FENCED),
-                      float(seconds), f"the fence-peer handler of {drbd} to have done its work")
+                      float(seconds), f"the fence-peer handler of {drbd} to succeed")
 
 
 @when(phrase(rf"<node> is secondary of {_DRBD} within <seconds>"))
@@ -70,11 +70,11 @@ def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
 
 @then(phrase(rf"DRBD tells of a split brain of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
-def split_brain_told(context: ScenarioContext, drbd: str, seconds: str) -> None:
-    # replicas meet as soon as they can, maybe while the heal that lets them is still being confirmed
+def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> None:
+    # The replicas may have reconnected while the preceding heal was still being confirmed.
     if any(_split_brain(drbd)(event) for event in context.run.log.events()):
         return
-    context.since_fault.expect_event(_split_brain(drbd), float(seconds), f"DRBD telling of a split brain of {drbd}")
+    context.since_fault.expect_event(_split_brain(drbd), float(seconds), f"DRBD reporting a split brain of {drbd}")
 
 
 @then(phrase(rf"<node> becomes primary of {_DRBD} within <seconds>"))
@@ -101,8 +101,8 @@ def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) ->
                             f"{name}'s replica of {drbd} outdated")
 
 
-def _lost(context: ScenarioContext, service: str) -> list[Event]:
-    assert context.cluster.append_client.read_back(service), f"the ledger of {service} could not be read"
+def _read_lost_records(context: ScenarioContext, service: str) -> list[Event]:
+    assert context.cluster.append_client.read_back(service), f"the records of {service} could not be read"
     lost = lost_records(build_history(context.run.log.events(), context.cluster.topology), service)
     context.progress(f"{len(lost)} acknowledged records of {service} are lost")
     return lost
@@ -111,14 +111,14 @@ def _lost(context: ScenarioContext, service: str) -> list[Event]:
 @then(phrase(r"at most (?P<count>\d+) acknowledged records of <service> are lost, as its protocol may"))
 @needs("DRBD")
 def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
-    lost = _lost(context, service)
+    lost = _read_lost_records(context, service)
     assert len(lost) <= int(count), f"{len(lost)} acknowledged records of {service} are lost, at most {count} may be"
-    assert_promise(context, "no lost acknowledgement")
+    assert_invariant(context, "no lost acknowledgement")
 
 
 @then(phrase(r"every acknowledged record of <service> that is lost was written by <node>"))
 def lost_by(context: ScenarioContext, service: str, node: str) -> None:
-    name, lost = context.node(node), _lost(context, service)
+    name, lost = context.node(node), _read_lost_records(context, service)
     others = sorted({str(event.data.get("from")) for event in lost} - {name})
     assert lost, f"no acknowledged record of {service} is lost"
     assert not others, f"of {len(lost)} lost records of {service} some were acknowledged by {', '.join(others)}"

@@ -1,4 +1,6 @@
-"""When and Given: every fault, in the sentences of its own class (``fenceline.faults.step_text``)."""
+"""Steps that inject and heal faults, generated from the step texts of the fault classes
+(``fenceline.faults.step_text``).
+"""
 
 from __future__ import annotations
 
@@ -16,20 +18,26 @@ from fenceline.faults.compatibility import incompatibility, need_templates
 from fenceline.faults.parameters import NETWORK, types_of
 from fenceline.faults.step_text import StepText
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.words import NUMBER, given, networks, parsers, when, word_pattern
+from fenceline.steps.patterns import NUMBER, given, networks, parsers, when, placeholder_pattern
 
-_STEP = {"given": given, "when": when}
+_DECORATORS = {"given": given, "when": when}
 
 
 @dataclasses.dataclass(frozen=True)
-class _Word:
-    """A word of a sentence: ``pattern`` is what it may be, ``value(scene, text)`` what the text means; ``reads`` is how
-    the pages write it. What is ``said`` means the same whoever plays."""
+class _Placeholder:
+    """One kind of placeholder in a step text.
+
+    Attributes:
+        pattern: The regular expression, with NAME in place of the group's name.
+        convert: Converts the matched text to a value, given the scenario context.
+        display: How documentation shows the placeholder.
+        is_literal: Whether the value is independent of the running cluster.
+    """
 
     pattern: str
-    value: Callable[[ScenarioContext, str], Any]
-    reads: str = "NAME"
-    said: bool = False
+    convert: Callable[[ScenarioContext, str], Any]
+    display: str = "NAME"
+    is_literal: bool = False
 
 
 def _text(context: ScenarioContext, text: str) -> str:
@@ -37,145 +45,150 @@ def _text(context: ScenarioContext, text: str) -> str:
 
 
 _KINDS = {
-    "node": _Word(word_pattern("node"), lambda context, text: context.node(text), "NODE"),
-    "network": _Word(word_pattern("network"), lambda context, text: networks(context.cluster.topology, text), "NETWORK"),
-    "quoted": _Word('"(?P<NAME>[^"]+)"', _text, '"NAME"', said=True),
-    "bare": _Word(r'"?(?P<NAME>[a-z][A-Za-z0-9-]*)"?', _text, said=True),  # other names are quoted, so some quote it
-    "number": _Word(rf"(?P<NAME>{NUMBER})", lambda context, text: float(text)),
-    "count": _Word(r"(?P<NAME>\d+)", lambda context, text: int(text)),
-    "s": _Word(rf"(?P<NAME>{NUMBER}) seconds?", lambda context, text: float(text), "N seconds"),
-    "ms": _Word(rf"(?P<NAME>{NUMBER}) ms", lambda context, text: float(text) / 1000, "N ms"),
+    "node": _Placeholder(placeholder_pattern("node"), lambda context, text: context.node(text), "NODE"),
+    "network": _Placeholder(placeholder_pattern("network"), lambda context, text: networks(context.cluster.topology, text), "NETWORK"),
+    "quoted": _Placeholder('"(?P<NAME>[^"]+)"', _text, '"NAME"', is_literal=True),
+    # quotes are accepted, as for other names
+    "bare": _Placeholder(r'"?(?P<NAME>[a-z][A-Za-z0-9-]*)"?', _text, is_literal=True),
+    "number": _Placeholder(rf"(?P<NAME>{NUMBER})", lambda context, text: float(text)),
+    "count": _Placeholder(r"(?P<NAME>\d+)", lambda context, text: int(text)),
+    "s": _Placeholder(rf"(?P<NAME>{NUMBER}) seconds?", lambda context, text: float(text), "N seconds"),
+    "ms": _Placeholder(rf"(?P<NAME>{NUMBER}) ms", lambda context, text: float(text) / 1000, "N ms"),
 }
 
 
-def word(cls: type, name: str, kind: str) -> _Word:
-    """The word ``<name:kind>`` of a sentence of the fault class ``cls``."""
+def placeholder(cls: type, name: str, kind: str) -> _Placeholder:
+    """Return the definition of the placeholder ``<name:kind>`` in a step text of a fault class.
+
+    Raises:
+        TypeError: If the kind is unknown, or cannot be derived from a parameter.
+    """
     if "|" in kind:
-        meant = dict((choice.split("=") * 2)[:2] for choice in kind.split("|"))
-        return _Word(f"(?P<NAME>{'|'.join(map(re.escape, meant))})", lambda context, text: meant[text], said=True)
+        value_by_text = dict((choice.split("=") * 2)[:2] for choice in kind.split("|"))
+        return _Placeholder(f"(?P<NAME>{'|'.join(map(re.escape, value_by_text))})", lambda context, text: value_by_text[text], is_literal=True)
     if not kind:
         kind = types_of(cls)[name].placeholder_kind if name in types_of(cls) else name
     if kind not in _KINDS:
-        raise TypeError(f"{cls.__name__}: in a sentence of the fault {cls.name!r}, <{name}> is no parameter: say of "
-                        f"which kind it is, <{name}:KIND>, one of {', '.join(_KINDS)} or a|b")
+        raise TypeError(f"{cls.__name__}: in a step text of the fault {cls.name!r}, <{name}> is not a parameter: give its kind as <{name}:KIND>, where KIND is one of {', '.join(_KINDS)} or a|b")
     return _KINDS[kind]
 
 
 def _escaped(text: str) -> str:
-    """``text`` taken literally; its blanks stay readable, which they don't with re.escape."""
+    """Escape text for a regular expression. Unlike ``re.escape``, keep spaces readable."""
     return re.sub(r"[.^$*+?{}\[\]\\|()]", r"\\\g<0>", text)
 
 
-def regex(cls: type, says: StepText, kind: str) -> str:
-    """What is taken for the sentence ``says`` of ``cls``, said with ``kind``."""
-    return says.render(kind, lambda name, of: word(cls, name, of).pattern.replace("NAME", name), _escaped) + "$"
+def regex(cls: type, step_text: StepText, keyword: str) -> str:
+    """Return the regular expression of a step text for ``keyword``, "when" or "given"."""
+    return step_text.render(keyword, lambda name, kind: placeholder(cls, name, kind).pattern.replace("NAME", name), _escaped) + "$"
 
 
-def reads(cls: type, says: StepText, kind: str) -> str:
-    """The sentence ``says`` of ``cls``, said with ``kind``, as a person reads it: a second node is OTHER-NODE."""
+def display_text(cls: type, step_text: StepText, keyword: str) -> str:
+    """Return a step text as documentation shows it. A second node is shown as OTHER-NODE."""
     nodes: list[str] = []
 
-    def read(name: str, of: str) -> str:
-        text = word(cls, name, of).reads.replace("NAME", name.upper())
+    def display(name: str, kind: str) -> str:
+        text = placeholder(cls, name, kind).display.replace("NAME", name.upper())
         if text == "NODE":
             nodes.append(name)
             text = "OTHER-NODE" if nodes.index(name) else text
         return text
-    return says.render(kind, read)
+    return step_text.render(keyword, display)
 
 
-def _words(cls: type, says: StepText, texts: dict[str, str]) -> dict[str, _Word]:
-    kinds = {name: of for kind in says.texts for name, of in says.placeholders(kind)}
-    return {name: word(cls, name, kinds[name]) for name in texts}
+def _placeholders(cls: type, step_text: StepText, texts: dict[str, str]) -> dict[str, _Placeholder]:
+    kinds = {name: kind for keyword in step_text.texts for name, kind in step_text.placeholders(keyword)}
+    return {name: placeholder(cls, name, kinds[name]) for name in texts}
 
 
-def parameters(cls: type, says: StepText, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
-    """The parameters of ``cls`` that the sentence ``says`` gives, whose words are ``texts``."""
-    words = {name: one.value(context, texts[name]) for name, one in _words(cls, says, texts).items()}
-    return ({name: value for name, value in words.items() if name in types_of(cls)}
-            | {name: value(context, words) if callable(value) else value for name, value in says.values.items()})
+def parameters(cls: type, step_text: StepText, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
+    """Return the fault parameters that a step supplies, given the matched text of each placeholder."""
+    arguments = {name: definition.convert(context, texts[name]) for name, definition in _placeholders(cls, step_text, texts).items()}
+    return ({name: value for name, value in arguments.items() if name in types_of(cls)}
+            | {name: value(context, arguments) if callable(value) else value for name, value in step_text.values.items()})
 
 
-def _for_each_network(cls: type, given: dict[str, Any]) -> Iterator[dict[str, Any]]:
-    """``given``, once for each of the networks that a role means, where the fault is in one of them."""
-    single = [name for name, kind in types_of(cls).items() if kind is NETWORK and name in given]
-    if not single:
-        yield given
+def _for_each_network(cls: type, arguments: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield one set of parameters per network, if the fault takes a single network and the step names a role."""
+    network_parameters = [name for name, kind in types_of(cls).items() if kind is NETWORK and name in arguments]
+    if not network_parameters:
+        yield arguments
         return
-    for name in given[single[0]]:
-        yield given | {single[0]: name}
+    for name in arguments[network_parameters[0]]:
+        yield arguments | {network_parameters[0]: name}
 
 
-def needed(cls: type, says: StepText, texts: dict[str, str]) -> Iterator[str]:
-    """What the fault of a sentence needs of the topology (``fenceline.stacks.capabilities``), as far as its ``texts`` say it
-    by name."""
-    literal = {name: one.value(None, texts[name]) for name, one in _words(cls, says, texts).items() if one.said}
+def literal_needs(cls: type, step_text: StepText, texts: dict[str, str]) -> Iterator[str]:
+    """Yield the fault's requirements on the topology that can be determined from the step's literal arguments."""
+    literal = {name: definition.convert(None, texts[name]) for name, definition in _placeholders(cls, step_text, texts).items() if definition.is_literal}
     for need in need_templates(cls):
         if {name for _, name, _, _ in string.Formatter().parse(need) if name} <= set(literal):
             yield need.format(**literal)
 
 
-def _signed(function: Callable[..., None], cls: type, says: StepText, kind: str, faults: tuple[str, ...],
+def _as_step(function: Callable[..., None], cls: type, step_text: StepText, keyword: str, faults: tuple[str, ...],
             needs: Callable[[dict[str, str]], set[str]]) -> Callable[..., None]:
-    """``function`` as pytest-bdd looks at it: with the sentence's words for parameters."""
-    named = [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in says.placeholders(kind)]
-    context = inspect.Parameter("scene", inspect.Parameter.POSITIONAL_OR_KEYWORD)
-    function.__signature__ = inspect.Signature([context, *named])
+    """Give a generated step function the signature and attributes that pytest-bdd and scenario checks expect."""
+    placeholder_parameters = [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in step_text.placeholders(keyword)]
+    context = inspect.Parameter("context", inspect.Parameter.POSITIONAL_OR_KEYWORD)
+    function.__signature__ = inspect.Signature([context, *placeholder_parameters])
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
-    function.faults, function.needs_of, function.reads = faults, needs, reads(cls, says, kind)
+    function.faults, function.needs_of, function.display = faults, needs, display_text(cls, step_text, keyword)
 
     def understand(context: ScenarioContext, texts: dict[str, str]) -> None:
-        """Looks for whatever the ``texts`` name, and whether the fault fits it."""
-        given = parameters(cls, says, context, texts)
-        for one in _for_each_network(cls, given) if faults else ():
-            why = incompatibility(make_fault(cls.name, **one), context.cluster.topology)
-            if why:
-                raise FaultError(why)
+        """Resolve the step's arguments, and raise if the fault is incompatible with the topology."""
+        arguments = parameters(cls, step_text, context, texts)
+        for fault_parameters in _for_each_network(cls, arguments) if faults else ():
+            reason = incompatibility(make_fault(cls.name, **fault_parameters), context.cluster.topology)
+            if reason:
+                raise FaultError(reason)
     function.understand = understand
     return function
 
 
-def _injecting(cls: type, says: StepText, kind: str) -> Callable[..., None]:
+def _inject_step(cls: type, step_text: StepText, keyword: str) -> Callable[..., None]:
     def step(context: ScenarioContext, **texts: str) -> None:
-        for one in _for_each_network(cls, parameters(cls, says, context, texts)):
-            context.faults.inject(cls.name, **one)
-    return _signed(step, cls, says, kind, (cls.name,), lambda texts: set(needed(cls, says, texts)))
+        for fault_parameters in _for_each_network(cls, parameters(cls, step_text, context, texts)):
+            context.faults.inject(cls.name, **fault_parameters)
+    return _as_step(step, cls, step_text, keyword, (cls.name,), lambda texts: set(literal_needs(cls, step_text, texts)))
 
 
-def _healing(meant: list[tuple[type, StepText]]) -> Callable[..., None]:
-    """The step of one sentence that may heal several faults."""
+def _heal_step(candidates: list[tuple[type, StepText]]) -> Callable[..., None]:
+    """Return the step function for a heal step that one or more fault classes share."""
     def step(context: ScenarioContext, **texts: str) -> None:
-        context.faults.heal_any([(cls.name, parameters(cls, says, context, texts)) for cls, says in meant])
-    made = _signed(step, *meant[0], "when", (), lambda texts: set.intersection(
-        *(set(needed(cls, says, texts)) for cls, says in meant)))
-    # what else has that effect is undone too, where one of them can
-    made.healing_step = () if any(hasattr(cls, "heal_other") for cls, _ in meant) else tuple(cls.name for cls, _ in meant)
-    return made
+        context.faults.heal_any([(cls.name, parameters(cls, step_text, context, texts)) for cls, step_text in candidates])
+    function = _as_step(step, *candidates[0], "when", (), lambda texts: set.intersection(
+        *(set(literal_needs(cls, step_text, texts)) for cls, step_text in candidates)))
+    # A step that can also undo untracked effects does not require an earlier injection.
+    function.healing_step = () if any(hasattr(cls, "heal_other") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
+    return function
 
 
-def own(cls: type, what: str) -> tuple[StepText, ...]:
-    """The sentences ``what`` (``says``, ``heal_says``) of ``cls``: its own or its bases', but not those of another
-    fault that it is made from."""
+def step_texts_of(cls: type, attribute: str) -> tuple[StepText, ...]:
+    """Return the ``inject_steps`` or ``heal_steps`` of a fault class.
+
+    They are inherited from abstract base classes, but not from another registered fault.
+    """
     for base in cls.__mro__:
         if base is not cls and FAULTS.get(vars(base).get("name")) is base:
             return ()
-        if what in vars(base):
-            return vars(base)[what]
+        if attribute in vars(base):
+            return vars(base)[attribute]
     return ()
 
 
-def steps() -> Iterator[tuple[str, str, Callable[..., None]]]:
-    """Every step that the faults say: When or Given, its pattern, its function."""
-    healing: dict[str, list[tuple[type, StepText]]] = {}
+def fault_steps() -> Iterator[tuple[str, str, Callable[..., None]]]:
+    """Yield (keyword, pattern, function) for every step of every fault."""
+    heal_candidates: dict[str, list[tuple[type, StepText]]] = {}
     for cls in FAULTS.values():
-        for says in own(cls, "says"):
-            for kind in says.texts:
-                yield kind, regex(cls, says, kind), _injecting(cls, says, kind)
-        for says in own(cls, "heal_says"):
-            healing.setdefault(regex(cls, says, "when"), []).append((cls, says))
-    for pattern, meant in healing.items():
-        yield "when", pattern, _healing(meant)
+        for step_text in step_texts_of(cls, "says"):
+            for keyword in step_text.texts:
+                yield keyword, regex(cls, step_text, keyword), _inject_step(cls, step_text, keyword)
+        for step_text in step_texts_of(cls, "heal_says"):
+            heal_candidates.setdefault(regex(cls, step_text, "when"), []).append((cls, step_text))
+    for pattern, candidates in heal_candidates.items():
+        yield "when", pattern, _heal_step(candidates)
 
 
-for _kind, _pattern, _function in steps():  # pytest-bdd looks for steps among a module's names
-    _STEP[_kind](parsers.re(_pattern))(_function)
+for _kind, _pattern, _function in fault_steps():  # pytest-bdd finds steps in the module's namespace
+    _DECORATORS[_kind](parsers.re(_pattern))(_function)

@@ -1,9 +1,9 @@
-"""Sentences that only wait."""
+"""Steps that only wait."""
 
 from __future__ import annotations
 
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.words import given, phrase, then, when
+from fenceline.steps.patterns import given, phrase, then, when
 
 
 @given(phrase(r"<seconds> pass"))
@@ -13,11 +13,11 @@ from fenceline.steps.words import given, phrase, then, when
 @then(phrase(r"<seconds> pass"))
 @then(phrase(r"<seconds> passes"))
 def time_passes(context: ScenarioContext, seconds: str) -> None:
-    """Nothing is asked and nothing demanded; deadlines count from the last fault as before."""
+    """Wait without asserting anything. Deadlines still count from the last fault."""
     context.clock.sleep(float(seconds))
 
 
 @when(phrase(r"the fault is over"))
 def fault_is_over(context: ScenarioContext) -> None:
-    """Those in force that end by themselves; deadlines count from here."""
+    """Wait until all active time-limited faults have ended. Later deadlines count from here."""
     context.faults.wait_for_timed_faults()

@@ -16,7 +16,7 @@ from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
 from fenceline.scenario.roles import assign_roles
 from fenceline.steps.reference import load_steps
-from fenceline.steps.when_anchored import step_for
+from fenceline.steps.scheduling import step_for
 
 TOPOLOGIES = ("web-iscsi", "web-iscsi-3", "ledger-drbd", "lvs-keepalived", "web-nfs-heartbeat", "gfs2-iscsi",
               "services-3", "ha-nfs")

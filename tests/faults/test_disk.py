@@ -24,7 +24,7 @@ class Disk:
     many writes the device and the disk below have ended, call by call."""
 
     def __init__(self, session):
-        self.table, self.reads, self.writes, self.explains_stop = FREE, True, True, 0.001
+        self.table, self.display, self.writes, self.explains_stop = FREE, True, True, 0.001
         self.counts = ["10\n5\n"]
         session.answer = self.answer
         session.wait = lambda within: 0.0
@@ -34,7 +34,7 @@ class Disk:
         if script.count("dmsetup") == 1 and "table" in script:
             return 0, self.table
         if "of=/dev/null" in script:
-            return 0, f"{0 if self.reads else 1} {int(self.explains_stop * 1e9)}\n"
+            return 0, f"{0 if self.display else 1} {int(self.explains_stop * 1e9)}\n"
         if "bs=512" in script:
             return 0, f"{0 if self.writes else 1}\n"
         if "/stat" in script:
@@ -53,10 +53,10 @@ def test_errors_are_confirmed_by_what_passes_and_what_fails(cluster, disk, what,
     fault = make_fault("disk-errors", lun="www", what=what)
     with pytest.raises(FaultError, match="reads pass, writes pass"):
         fault.confirm(cluster, 0)
-    disk.reads, disk.writes = reads, writes
+    disk.display, disk.writes = reads, writes
     assert fault.confirm(cluster, 0) == {"reads": "pass" if reads else "I/O error",
                                          "writes": "pass" if writes else "I/O error"}
-    disk.reads, disk.writes = writes, not reads or what == "all"
+    disk.display, disk.writes = writes, not reads or what == "all"
     with pytest.raises(FaultError, match="not confirmed"):
         fault.confirm(cluster, 0)
 
@@ -68,7 +68,7 @@ def test_a_delay_is_measured(cluster, disk):
         fault.confirm(cluster, 0)
     disk.explains_stop = 0.301
     assert fault.confirm(cluster, 0) == {"read_s": 0.301}
-    disk.reads = False
+    disk.display = False
     with pytest.raises(FaultError, match="not well"):
         fault.confirm(cluster, 0)
 

@@ -19,7 +19,7 @@ from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.steps.fault_reference import families
-from fenceline.steps.faults import own, steps
+from fenceline.steps.faults import step_texts_of, fault_steps
 
 
 def _what_it_does(stage, words) -> str:
@@ -104,7 +104,7 @@ def stage(monkeypatch):
 
 def say(stage: Stage, sentence: str, kind: str = "when") -> list[Any]:
     """What is done for ``sentence``."""
-    taken = [(parsers.re(pattern), function) for of, pattern, function in steps() if of == kind]
+    taken = [(parsers.re(pattern), function) for of, pattern, function in fault_steps() if of == kind]
     (parser, function), = [one for one in taken if one[0].is_matching(sentence)]
     stage.done.clear()
     function(stage, **(parser.parse_arguments(sentence) or {}))
@@ -135,11 +135,11 @@ def test_a_sentence_that_several_faults_share_heals_whichever_is_in_force(stage)
 
 
 def test_a_fault_made_from_another_has_not_its_sentences(stage):
-    assert own(Tea, "says") == own(Tea, "heal_says") == ()
+    assert step_texts_of(Tea, "says") == step_texts_of(Tea, "heal_says") == ()
 
 
 def test_what_it_needs_is_known_from_the_sentence_alone(stage):
-    needed = {function.reads: function.needs_of for of, _, function in steps() if function.faults == ("coffee",)}
+    needed = {function.display: function.needs_of for of, _, function in fault_steps() if function.faults == ("coffee",)}
     known = needed['KIND coffee makes "DAEMON" of NODE wet in the NETWORK']
     assert known({"kind": "black", "daemon": "sbd", "node": "the standby", "network": "heartbeat network"}) == {
         "daemon sbd"}
@@ -165,7 +165,7 @@ def test_a_word_that_is_nothing_is_refused(stage):
         name: ClassVar[str] = "spilled"
     fault(dataclass(frozen=True)(Spilled))
     with pytest.raises(TypeError, match="in a sentence of the fault 'spilled', <cup> is no parameter"):
-        list(steps())
+        list(fault_steps())
 
 
 def test_nothing_in_force_is_said(tmp_path):

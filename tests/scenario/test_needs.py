@@ -10,7 +10,7 @@ from fenceline.model.load import load_topology
 from fenceline.scenario.step_requirements import _unknown_reference, required_capabilities, needs
 from fenceline.scenario.static_context import StaticContext
 from fenceline.stacks.capabilities import missing_capabilities_reason, capabilities_of, packet_kinds
-from fenceline.steps.words import _handed_the_scene, phrase, then
+from fenceline.steps.patterns import _with_context_fixture, phrase, then
 
 FEATURE = '''Feature: f
   Scenario: s
@@ -205,5 +205,5 @@ def test_a_need_may_stand_above_the_sentence_or_below_it(above):
     def lunch(scene): ...
     pattern = phrase("it is time for lunch")
     needs("quorum")(then(pattern)(lunch)) if above else then(pattern)(needs("quorum")(lunch))
-    context = SimpleNamespace(step_func=_handed_the_scene(lunch), parser=pattern)
+    context = SimpleNamespace(step_func=_with_context_fixture(lunch), parser=pattern)
     assert required_capabilities(context, "it is time for lunch") == ("quorum",)

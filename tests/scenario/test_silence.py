@@ -10,7 +10,7 @@ from fenceline.judge.timeline.history import build_history
 from fenceline.judge.settled import silent_for
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
-from fenceline.steps.then import promise_broken
+from fenceline.steps.assertions import invariant_violated
 from tests.fakes import make_cluster, make_scene
 
 SILENT = ClusterSilent("no member tells the cluster's state", "rs-01: `crm_mon` did not end", ("rs-01", "rs-02"))
@@ -89,9 +89,9 @@ def test_who_asks_for_the_owner_hears_the_silence_too(scene):
 def test_who_waits_for_the_silence_to_be_a_break_asks_meanwhile(scene):
     scene.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}, "slowdown": 1.0})
     with pytest.raises(AssertionError):
-        promise_broken(scene, "cluster answers", "5")
+        invariant_violated(scene, "cluster answers", "5")
     scene.cluster.stack.broken = SILENT
-    promise_broken(scene, "cluster answers", "60")
+    invariant_violated(scene, "cluster answers", "60")
 
 
 def test_the_judge_takes_what_was_written_down(scene):

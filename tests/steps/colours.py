@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge.registry import INVARIANTS
-from fenceline.steps.promises import said
+from fenceline.steps.invariants import invariant_step
 
 SOON = "0.2"
 A, B = "the active node", "the standby"
@@ -24,7 +24,7 @@ def red(step, *arguments, match=None):
 
 def promise(name):
     """The step that says that the promise ``name`` was kept."""
-    return said(INVARIANTS[name])
+    return invariant_step(INVARIANTS[name])
 
 
 def fault_was(stage, seconds_ago: float) -> None:

@@ -56,10 +56,10 @@ def test_both_replicas_are_the_same(replicas):
 
 def test_a_split_brain_is_told(replicas, says):
     says("drbd.helper", "node1", helper="fence-peer", status=None)
-    red(drbd.split_brain_told, replicas, "r0", "0.1", match="DRBD telling of a split brain of r0: not within")
+    red(drbd.split_brain_reported, replicas, "r0", "0.1", match="DRBD telling of a split brain of r0: not within")
     green(promise("no split brain"), replicas)
     says("drbd.helper", "node1", helper="split-brain", status=None)
-    green(drbd.split_brain_told, replicas, "r0", "5")
+    green(drbd.split_brain_reported, replicas, "r0", "5")
     red(promise("no split brain"), replicas, match="the replicas of r0 had two histories")
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.core.errors import FaultError, Undecided
-from fenceline.steps import ledger
+from fenceline.steps import append_workload
 from tests.steps.colours import green, red
 
 
@@ -32,17 +32,17 @@ def write(stage):
 def test_records_acknowledged(stage, write):
     for number in range(1, 4):
         write(number)
-    green(ledger.records_acknowledged, stage, "3", "web", "0.2")
+    green(append_workload.records_acknowledged, stage, "3", "web", "0.2")
     with pytest.raises(FaultError, match="4 acknowledged records"):
-        ledger.records_acknowledged(stage, "4", "web", "0.2")
+        append_workload.records_acknowledged(stage, "4", "web", "0.2")
 
 
 def test_more_records_acknowledged(stage, write):
     for number in range(1, 4):
         write(number)
-    red(ledger.more_records_acknowledged, stage, "1", "web", "0.1", match="1 more acknowledged")
+    red(append_workload.more_records_acknowledged, stage, "1", "web", "0.1", match="1 more acknowledged")
     stage.clock.soon(4.9, write, 4)
-    green(ledger.more_records_acknowledged, stage, "1", "web", "5")
+    green(append_workload.more_records_acknowledged, stage, "1", "web", "5")
 
 
 def test_more_records_on_a_host_that_did_not_run_the_machines(stage, write):
@@ -52,20 +52,20 @@ def test_more_records_on_a_host_that_did_not_run_the_machines(stage, write):
     stage.clock.soon(0.3, late)
     stage.clock.soon(0.6, write, 8)
     with pytest.raises(Undecided, match="2 more acknowledged records .* waited for a CPU of the host"):
-        ledger.more_records_acknowledged(stage, "2", "web", "0.4")
+        append_workload.more_records_acknowledged(stage, "2", "web", "0.4")
 
 
 def test_a_record_that_is_met_again_is_one(stage, write):
     write(1)
-    event, enough = stage.run.log.events()[-1], ledger._acknowledged("web", 2)
+    event, enough = stage.run.log.events()[-1], append_workload._acknowledged("web", 2)
     assert not enough(event) and not enough(event)
 
 
 def test_nothing_and_something_lost(stage, write):
     write(1)
     write(2)
-    green(ledger.nothing_lost, stage, "web")
-    red(ledger.something_lost, stage, "web")
+    green(append_workload.nothing_lost, stage, "web")
+    red(append_workload.something_lost, stage, "web")
     stage.cluster.append_client.records = [[1, "rs-01", 1]]
-    red(ledger.nothing_lost, stage, "web", match="no lost acknowledgement: 1 acknowledged records of web are lost")
-    green(ledger.something_lost, stage, "web")
+    red(append_workload.nothing_lost, stage, "web", match="no lost acknowledgement: 1 acknowledged records of web are lost")
+    green(append_workload.something_lost, stage, "web")

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.machines.protocol import Power
 from fenceline.stacks.state import MemberState
-from fenceline.steps import then, then_client, then_service
+from fenceline.steps import interruptions
 from tests.steps.colours import green, red
 
 A, B = "the active node", "the standby"
@@ -39,45 +39,45 @@ def answered(stage, seconds: float):
 
 def test_nobody_is_fenced(cut):
     cut.clock.soon(3.0, cut.run.log.record, "machine", "rs-02", "power.off", {"why": "fence"})
-    red(then.nobody_fenced, cut, match="a node was fenced, 3.0 s after the fault")
+    red(assertions.nobody_fenced, cut, match="a node was fenced, 3.0 s after the fault")
 
 
 def test_the_outage_was_at_most(cut):
     with answered(cut, 2.0):
-        red(then.outage_at_most, cut, "web", "1", match="at most 1 s were allowed")
+        red(assertions.outage_at_most, cut, "web", "1", match="at most 1 s were allowed")
 
 
 def test_an_outage_that_goes_on_is_waited_for(cut):
     cut.clock.sleep(30)
     with answered(cut, 0.5):
         cut.clock.sleep(1.0)
-        red(then.outage_at_most, cut, "web", "2", match="at most 2 s were allowed")
+        red(assertions.outage_at_most, cut, "web", "2", match="at most 2 s were allowed")
 
 
 def test_was_not_interrupted(cut):
     with answered(cut, 2.0):
-        red(then_service.not_interrupted, cut, "web", match="a client got no answer")
+        red(interruptions.not_interrupted, cut, "web", match="a client got no answer")
 
 
 def test_no_more_than_a_pause(cut):
     cut.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}})
     with answered(cut, 2.0):
-        red(then_client.only_a_pause, cut, "web", "1", match="1 requests|requests of web's client ended")
+        red(clients.only_a_pause, cut, "web", "1", match="1 requests|requests of web's client ended")
 
 
 def test_rejoins_means_that_it_was_away(cut):
     """It is online for the others until they miss it, and then it never comes back."""
     cut.clock.soon(2.0, cut.cluster.stack.changes.update, {"members": (MemberState("rs-01", True, False),)})
     assert "rs-02" in cut.cluster.state().online()
-    red(then.rejoins, cut, B, "30", match="rs-02 online again")
+    red(assertions.rejoins, cut, B, "30", match="rs-02 online again")
 
 
 def test_who_is_off_has_not_rejoined_though_nobody_has_missed_it_yet(cut):
     cut.run.log.record("machine", "rs-02", "power.off", {"why": "power_off"})
     cut.cluster.machines["rs-02"].state = Power.OFF
-    red(then.rejoins, cut, B, "5", match="rs-02 online again")
+    red(assertions.rejoins, cut, B, "5", match="rs-02 online again")
     cut.cluster.machines["rs-02"].state = Power.ON
     cut.cluster.quorum["rs-02"] = {"quorate": False, "members": []}  # it boots
-    red(then.rejoins, cut, B, "15", match="rs-02 online again")
+    red(assertions.rejoins, cut, B, "15", match="rs-02 online again")
     cut.cluster.quorum["rs-02"] = {"quorate": True, "members": ["rs-01", "rs-02"]}
-    green(then.rejoins, cut, B, "60")
+    green(assertions.rejoins, cut, B, "60")

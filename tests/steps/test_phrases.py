@@ -12,14 +12,14 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.machines.protocol import Power
 from fenceline.scenario.feature_checks import step_problems, title_problems
-from fenceline.steps import (
-    faults,  # noqa: F401 - their sentences are said here
-    given,
-    reference,
-    when,
-)
-from fenceline.steps.when_anchored import step_for
-from fenceline.steps.words import phrase
+from fenceline.steps import faults, reference; from fenceline.steps import actions
+
+
+
+
+
+from fenceline.steps.scheduling import step_for
+from fenceline.steps.patterns import phrase
 
 FEATURES = Path(__file__).parents[2] / "features"
 FILES = sorted(FEATURES.rglob("*.feature"))
@@ -186,21 +186,21 @@ def test_what_a_sentence_does(stage, injected, sentence):
 def test_a_wait_that_is_not_met_is_no_failure_of_the_cluster(stage):
     stage.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-01", "rs-02"]})
     with pytest.raises(FaultError, match="rs-02 to lose sight of rs-01"):
-        when.lost_sight(stage, "the standby", "the active node", "0.1")
+        actions.lost_sight(stage, "the standby", "the active node", "0.1")
     stage.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-02"]})
-    when.lost_sight(stage, "the standby", "the active node", "0.1")
+    actions.lost_sight(stage, "the standby", "the active node", "0.1")
 
 
 def test_all_are_healed_or_it_is_said_which_are_not(stage):
     stage.moments.last_fault_ns = 0
     stage.faults.inject("standby", node="rs-01")
     began = stage.clock.now_ns()
-    when.all_healed(stage)
+    actions.all_healed(stage)
     assert stage.cluster.faults.active == [] and stage.moments.last_fault_ns > began
     stage.faults.inject("network-cut", node="rs-01", networks=("storage",))
     stage.cluster.machines["rs-01"].stuck = "link"
     with pytest.raises(ClusterError, match="could not be healed: network-cut: the cables of rs-01 in storage"):
-        when.all_healed(stage)
+        actions.all_healed(stage)
 
 
 def test_only_what_is_meant_is_healed(stage):
@@ -256,16 +256,16 @@ def test_the_clock_starts_before_the_fault(stage):
 @pytest.mark.parametrize("text", ["a: [1", "- 1", "just words", ""])
 def test_changes_that_are_no_mapping(stage, text):
     with pytest.raises(FaultError, match="the changes to topology 'web-iscsi' are not"):
-        given.changed_topology_is_up(stage, "web-iscsi", "web", text)
+        preconditions.changed_topology_is_up(stage, "web-iscsi", "web", text)
 
 
 def test_an_expectation_is_written_down_or_refused(stage):
-    given.expected_to_break(stage, "single mount")
-    given.may_break(stage, "one instance")
-    given.outage_expected(stage, "web", "so be it")
+    preconditions.violation_expected(stage, "single mount")
+    preconditions.violation_allowed(stage, "one instance")
+    preconditions.outage_expected(stage, "web", "so be it")
     assert [event.data for event in stage.run.log.events() if event.kind == "expect"] == [
         {"break": "single mount"}, {"break": "one instance", "always": False}, {"outage": "web", "why": "so be it"}]
-    for step in (given.expected_to_break, given.may_break):
+    for step in (preconditions.violation_expected, preconditions.violation_allowed):
         with pytest.raises(FaultError, match="no promise 'peace'; there are .*single mount"):
             step(stage, "peace")
 
@@ -283,12 +283,12 @@ def test_bring_up_changes_the_topology_and_knows_the_roles(stage, monkeypatch):
     pool = stage.pool
     cluster = pool._cluster
     monkeypatch.setattr(pool, "acquire", acquire)
-    given.changed_topology_is_up(stage, "web-iscsi", "web", "fencing: {delay: {rs-01: 4s, rs-02: 4s}}")
+    preconditions.changed_topology_is_up(stage, "web-iscsi", "web", "fencing: {delay: {rs-01: 4s, rs-02: 4s}}")
     assert got[0].fencing.delay == {"rs-01": 4.0, "rs-02": 4.0}
     assert got[0].stack.token == 1.0  # the rest is as it was
     assert [event.kind for event in stage.run.log.events()][-1] == "ready"
     with pytest.raises(ClusterError, match="has no service 'mail'; it has web"):
-        given.topology_is_up(stage, "web-iscsi", "mail")
+        preconditions.topology_is_up(stage, "web-iscsi", "mail")
 
 
 def test_a_second_standby_is_one(tmp_path):
@@ -307,7 +307,7 @@ def test_a_second_standby_is_one(tmp_path):
 def test_as_many_packets_are_dropped_as_corosync_bears_by_its_own_figures(stage, monkeypatch):
     asked = []
     monkeypatch.setattr(stage.faults, "inject", lambda name, **parameters: asked.append((name, parameters)))
-    when.as_many_dropped_as_tolerated(stage, "heartbeat network")
+    actions.as_many_dropped_as_tolerated(stage, "heartbeat network")
     assert asked == [("packet-drop", {"network": "heartbeat", "percent": 1.1})]
 
 

@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import Undecided
 from fenceline.judge.registry import INVARIANTS
 from fenceline.stacks.keepalived.model import Keepalived
-from fenceline.steps import then
+from fenceline.steps import assertions
 from tests.judge import logs, test_placement
 from tests.steps.colours import SOON, green, promise, red
 
@@ -84,15 +84,15 @@ def test_promise_broken(judged):
         scene.moments.last_fault_ns = scene.judge.check("single mount").at_ns - int(seconds * 1e9)
         return scene
     planted = BROKEN["single mount"][0]
-    green(then.promise_broken, broken_after(0.1, planted()), "single mount", SOON)
-    green(then.promise_broken, broken_after(0.1, planted().expect_break("single mount")), "single mount", SOON)
-    red(then.promise_broken, judged(logs.green()), "single mount", SOON, match="the promise 'single mount' to break")
-    red(then.promise_broken, judged(logs.green().expect_break("single mount")), "single mount", SOON)
+    green(assertions.invariant_violated, broken_after(0.1, planted()), "single mount", SOON)
+    green(assertions.invariant_violated, broken_after(0.1, planted().expect_break("single mount")), "single mount", SOON)
+    red(assertions.invariant_violated, judged(logs.green()), "single mount", SOON, match="the promise 'single mount' to break")
+    red(assertions.invariant_violated, judged(logs.green().expect_break("single mount")), "single mount", SOON)
     with pytest.raises(Undecided, match="left open: .*"):  # neither broken nor kept: the run is UNKNOWN, not FAIL
-        then.promise_broken(judged(doubtful_mount()), "single mount", SOON)
-    red(then.promise_broken, broken_after(0.3, planted()), "single mount", SOON,
+        assertions.invariant_violated(judged(doubtful_mount()), "single mount", SOON)
+    red(assertions.invariant_violated, broken_after(0.3, planted()), "single mount", SOON,
         match=r"did too late, after 0\.3 s; 0\.2 s were allowed")
-    red(then.promise_broken, judged(logs.green()), "eternal peace", SOON, match="no promise 'eternal peace'")
+    red(assertions.invariant_violated, judged(logs.green()), "eternal peace", SOON, match="no promise 'eternal peace'")
 
 
 def test_the_promises_of_the_steps_exist():
@@ -101,6 +101,6 @@ def test_the_promises_of_the_steps_exist():
 
 def test_outage_at_most(judged):
     scene = judged(logs.green())  # 3.1 s
-    green(then.outage_at_most, scene, "web", "3.5")
-    red(then.outage_at_most, scene, "web", "3", match=r"web was away for 3\.1\d s, at most 3 s were allowed")
-    green(then.outage_at_most, judged(stood().end(40)), "web", "0.1")
+    green(assertions.outage_at_most, scene, "web", "3.5")
+    red(assertions.outage_at_most, scene, "web", "3", match=r"web was away for 3\.1\d s, at most 3 s were allowed")
+    green(assertions.outage_at_most, judged(stood().end(40)), "web", "0.1")

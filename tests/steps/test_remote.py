@@ -5,7 +5,7 @@ import pytest
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.load import load_topology
 from fenceline.stacks.state import ResourceState
-from fenceline.steps import remote
+from fenceline.steps import remote_nodes
 from tests.fakes import make_cluster, make_scene
 from tests.steps.colours import green, red
 
@@ -24,28 +24,28 @@ def hold(scene, *nodes):
 
 
 def test_held_by_another(stage):
-    remote.holder_into_standby(stage, "node remote1")
+    remote_nodes.holder_into_standby(stage, "node remote1")
     assert stage.cluster.stack.calls == ["standby node1 True"]
-    red(remote.held_by_another, stage, "node remote1", "0.2", match="another member than node1 to hold")
+    red(remote_nodes.held_by_another, stage, "node remote1", "0.2", match="another member than node1 to hold")
     hold(stage)
-    red(remote.held_by_another, stage, "node remote1", "0.2")
+    red(remote_nodes.held_by_another, stage, "node remote1", "0.2")
     hold(stage, "node2")
     stage.moments.last_fault_ns = stage.run.log.record("test", None, "x", {}).t_ns
-    green(remote.held_by_another, stage, "node remote1", "5")
+    green(remote_nodes.held_by_another, stage, "node remote1", "5")
 
 
 def test_what_is_no_connection(stage):
     with pytest.raises(ClusterError, match="node2 is no remote node"):
-        remote.holder_into_standby(stage, "node node2")
+        remote_nodes.holder_into_standby(stage, "node node2")
     hold(stage)
     with pytest.raises(ClusterError, match="nobody holds the connection to remote1"):
-        remote.holder_into_standby(stage, "node remote1")
+        remote_nodes.holder_into_standby(stage, "node remote1")
 
 
 def test_a_connection_that_is_only_being_made_is_waited_for(stage):
     hold(stage)
     stage.clock.soon(0.2, hold, stage, "node2")
-    remote.holder_into_standby(stage, "node remote1")
+    remote_nodes.holder_into_standby(stage, "node remote1")
     assert stage.cluster.stack.calls == ["standby node2 True"]
 
 

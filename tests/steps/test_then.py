@@ -1,4 +1,4 @@
-"""The Then-steps of ``fenceline.steps.then``, green and red."""
+"""The Then-steps of ``fenceline.steps.assertions``, green and red."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from fenceline.machines.protocol import Power
 from fenceline.model.load import load_with_overrides, load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.timed_assertions import DeadlineMissed
-from fenceline.steps import then
-from fenceline.steps import then_directors as directors
+from fenceline.steps import assertions
+from fenceline.steps import directors
 from tests.fakes import make_cluster, make_scene
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 
 
 def test_relocates(stage, reply):
     reply("rs-01")
-    red(then.relocates, stage, "web", B, SOON, match="web answered by rs-02: not within")
+    red(assertions.relocates, stage, "web", B, SOON, match="web answered by rs-02: not within")
     reply("rs-02", ok=False)
     reply("rs-02", service="other")
     reply("rs-02", asked=60)  # asked before the fault
-    red(then.relocates, stage, "web", B, "0.1")
+    red(assertions.relocates, stage, "web", B, "0.1")
     fault_was(stage, 0.01)
     reply("rs-02")
-    green(then.relocates, stage, "web", B, "5")
+    green(assertions.relocates, stage, "web", B, "5")
 
 
 def test_a_service_that_its_old_node_has_again_says_how_long_machines_boot(stage, reply):
@@ -32,22 +32,22 @@ def test_a_service_that_its_old_node_has_again_says_how_long_machines_boot(stage
     fault_was(stage, 4)
     stage.run.log.record("machine", "rs-01", "power.on", {})
     reply("rs-01")
-    red(then.relocates, stage, "web", B, SOON, match="rs-01 has it, which started again .* boot_time: 30s")
+    red(assertions.relocates, stage, "web", B, SOON, match="rs-01 has it, which started again .* boot_time: 30s")
 
 
 def test_a_relocation_too_late(stage, reply):
     fault_was(stage, 40)
     reply("rs-02")
-    red(then.relocates, stage, "web", B, "30", match="too late, after 40")
+    red(assertions.relocates, stage, "web", B, "30", match="too late, after 40")
 
 
 def test_answers(stage, reply):
     reply("rs-01", ok=False)
     reply("rs-01", asked=60)
     reply("rs-01", service="other")
-    red(then.answers, stage, "web", SOON, match="web answering: not within")
+    red(assertions.answers, stage, "web", SOON, match="web answering: not within")
     reply(None)
-    green(then.answers, stage, "web", "5")
+    green(assertions.answers, stage, "web", "5")
 
 
 def test_answers_by_a_node_that_is_lost_do_not_count(stage, reply):
@@ -56,10 +56,10 @@ def test_answers_by_a_node_that_is_lost_do_not_count(stage, reply):
                                               "cost": {"lost": ["rs-01"]}})
     log.record("fault", None, "fault.injected", {"id": 1})
     with keep(stage, reply, "rs-01"):
-        red(then.answers, stage, "web", "4", match="web answering: not within")
+        red(assertions.answers, stage, "web", "4", match="web answering: not within")
     fault_was(stage, 0)
     with keep(stage, reply, "rs-02"):
-        green(then.answers, stage, "web", "5")
+        green(assertions.answers, stage, "web", "5")
 
 
 def test_answers_where_nobody_is_left_count_all_the_same(stage, reply):
@@ -69,25 +69,25 @@ def test_answers_where_nobody_is_left_count_all_the_same(stage, reply):
                                               "params": {}, "cost": {"lost": ["rs-01", "rs-02"]}})
     log.record("fault", None, "fault.injected", {"id": 1})
     with keep(stage, reply, "rs-01"):
-        green(then.answers, stage, "web", "5")
+        green(assertions.answers, stage, "web", "5")
 
 
 def test_stops_answering(stage, reply):
     reply("rs-01")
     reply(None, ok=False, asked=60)
     reply(None, ok=False, service="other")
-    red(then.stops_answering, stage, "web", SOON, match="web not answering: not within")
+    red(assertions.stops_answering, stage, "web", SOON, match="web not answering: not within")
     reply(None, ok=False)
-    green(then.stops_answering, stage, "web", "5")
+    green(assertions.stops_answering, stage, "web", "5")
 
 
 def test_stays(stage, reply):
     with keep(stage, reply, "rs-01"):
-        green(then.stays, stage, "web", A, "5")
+        green(assertions.stays, stage, "web", A, "5")
         reply("rs-02")  # asked before the step: where it was is no matter
-        green(then.stays, stage, "web", A, "5")
+        green(assertions.stays, stage, "web", A, "5")
         stage.clock.soon(4.9, reply, "rs-02")
-        red(then.stays, stage, "web", A, "5", match="web was answered by another node than rs-01")
+        red(assertions.stays, stage, "web", A, "5", match="web was answered by another node than rs-01")
 
 
 def test_stays_of_what_real_servers_answer(tmp_path, monkeypatch):
@@ -101,11 +101,11 @@ def test_stays_of_what_real_servers_answer(tmp_path, monkeypatch):
                     "error": None}
             cluster.log.record("client", "www1", "reply", data)
         scene.clock.soon(0.2, answer)
-        green(then.stays, scene, "web", A, "0.1")
-        red(then.stays, scene, "web", B, "0.1", match="lb2 has not got 192.168.70.200; it has nothing")
-        red(then.stays, scene, "web", A, "0.1", match="web answered")
+        green(assertions.stays, scene, "web", A, "0.1")
+        red(assertions.stays, scene, "web", B, "0.1", match="lb2 has not got 192.168.70.200; it has nothing")
+        red(assertions.stays, scene, "web", A, "0.1", match="web answered")
         scene.clock.soon(4.9, cluster.log.record, "guest", "lb2", "address", {**vip, "present": True})
-        red(then.stays, scene, "web", A, "5", match="192.168.70.200 on another node than lb1")
+        red(assertions.stays, scene, "web", A, "5", match="192.168.70.200 on another node than lb1")
 
 
 def test_what_was_asked_while_the_fault_was_being_injected_tells_nothing(stage, say, reply):
@@ -115,24 +115,24 @@ def test_what_was_asked_while_the_fault_was_being_injected_tells_nothing(stage, 
     reply("rs-02", asked=4.9)
     say(None, "fault.injected", seconds_ago=4.8, id=1)
     say("rs-01", "listen", port=80, present=True)
-    red(then.answers, stage, "web", "5.2", match="web answering: not within")
-    red(then.relocates, stage, "web", B, "5.2", match="web answered by rs-02: not within")
-    red(then.restarted_in_place, stage, "web", A, "5.2", match="web answered by rs-01: not within")
+    red(assertions.answers, stage, "web", "5.2", match="web answering: not within")
+    red(assertions.relocates, stage, "web", B, "5.2", match="web answered by rs-02: not within")
+    red(assertions.restarted_in_place, stage, "web", A, "5.2", match="web answered by rs-01: not within")
     red(directors.machine_answers, stage, A, "web", "5.2", match="web answered by rs-01: not within")
 
 
 def test_silence_is_no_staying(stage, reply):
     reply("rs-01")
-    red(then.stays, stage, "web", A, "0.05", match="web answered by rs-01")
+    red(assertions.stays, stage, "web", A, "0.05", match="web answered by rs-01")
 
 
 def test_stays_away(stage, reply):
     reply("rs-01")  # before the step began
-    green(then.stays_away, stage, "web", "0.1")
+    green(assertions.stays_down, stage, "web", "0.1")
     with keep(stage, reply, "rs-02", ok=False):
-        green(then.stays_away, stage, "web", "5")
+        green(assertions.stays_down, stage, "web", "5")
     with keep(stage, reply, "rs-02"):
-        red(then.stays_away, stage, "web", "5", match="web answered")
+        red(assertions.stays_down, stage, "web", "5", match="web answered")
 
 
 def test_restarted_in_place(stage, say, reply):
@@ -140,14 +140,14 @@ def test_restarted_in_place(stage, say, reply):
     say("rs-01", "listen", port=80, present=False)
     say("rs-01", "listen", port=81, present=True)
     say("rs-02", "listen", port=80, present=True)
-    red(then.restarted_in_place, stage, "web", A, SOON, match="web's daemon restarted on rs-01: not within")
+    red(assertions.restarted_in_place, stage, "web", A, SOON, match="web's daemon restarted on rs-01: not within")
     fault_was(stage, 0)
     say("rs-01", "listen", port=80, present=True)
-    red(then.restarted_in_place, stage, "web", A, SOON, match="web answered by rs-01: not within")
+    red(assertions.restarted_in_place, stage, "web", A, SOON, match="web answered by rs-01: not within")
     fault_was(stage, 0)
     say("rs-01", "listen", port=80, present=True)
     reply("rs-01")
-    green(then.restarted_in_place, stage, "web", A, "5")
+    green(assertions.restarted_in_place, stage, "web", A, "5")
 
 
 # -- quorum and membership -----------------------------------------------------------------------------------------
@@ -156,27 +156,27 @@ def test_restarted_in_place(stage, say, reply):
 def test_loses_quorum(stage, say):
     say("rs-01", "quorum", quorate=True, members=["rs-01"])
     say("rs-02", "quorum", quorate=False, members=["rs-02"])
-    red(then.loses_quorum, stage, A, SOON, match="rs-01 without quorum: not within")
+    red(assertions.loses_quorum, stage, A, SOON, match="rs-01 without quorum: not within")
     say("rs-01", "quorum", quorate=False, members=["rs-01"])
-    green(then.loses_quorum, stage, A, "5")
+    green(assertions.loses_quorum, stage, A, "5")
 
 
 def test_survivors_have_quorum(stage):
     cluster = stage.cluster
     cluster.machines["rs-01"].state = Power.OFF
     cluster.quorum["rs-01"] = None
-    green(then.survivors_have_quorum, stage)
+    green(assertions.survivors_have_quorum, stage)
     cluster.stack.changes = {"quorate": False}
-    red(then.survivors_have_quorum, stage, match="rs-02 has quorum, but the partition of its DC")
+    red(assertions.survivors_have_quorum, stage, match="rs-02 has quorum, but the partition of its DC")
     cluster.stack.changes = {}
     cluster.quorum["rs-02"] = {"quorate": False, "members": ["rs-02"]}
-    red(then.survivors_have_quorum, stage, match="no node that ran all the time has quorum; these did: rs-02")
+    red(assertions.survivors_have_quorum, stage, match="no node that ran all the time has quorum; these did: rs-02")
     cluster.quorum["rs-02"] = None
-    red(then.survivors_have_quorum, stage)
+    red(assertions.survivors_have_quorum, stage)
     cluster.quorum["rs-01"] = {"quorate": True, "members": ["rs-01"]}  # what a node that is off once said
-    red(then.survivors_have_quorum, stage)
+    red(assertions.survivors_have_quorum, stage)
     cluster.machines["rs-02"].state = Power.PAUSED
-    red(then.survivors_have_quorum, stage, match="these did: none")
+    red(assertions.survivors_have_quorum, stage, match="these did: none")
 
 
 def test_a_survivor_whose_pacemaker_was_stopped_alone_need_not_tell(stage, monkeypatch):
@@ -187,38 +187,38 @@ def test_a_survivor_whose_pacemaker_was_stopped_alone_need_not_tell(stage, monke
             raise ClusterSilent("no member tells the cluster's state", nodes=("rs-01",))
         return real(node, within)
     monkeypatch.setattr(stage.cluster.stack, "state", state)
-    green(then.survivors_have_quorum, stage)
+    green(assertions.survivors_have_quorum, stage)
     stage.cluster.stack.changes = {"quorate": False}
-    red(then.survivors_have_quorum, stage, match="has quorum, but the partition of its DC")
+    red(assertions.survivors_have_quorum, stage, match="has quorum, but the partition of its DC")
 
 
 def test_a_node_that_was_started_again_is_no_survivor(stage, say):
     stage.cluster.quorum["rs-02"] = {"quorate": False, "members": ["rs-02"]}
-    green(then.survivors_have_quorum, stage)
+    green(assertions.survivors_have_quorum, stage)
     say("rs-01", "power.on")
-    red(then.survivors_have_quorum, stage, match="these did: rs-02")
+    red(assertions.survivors_have_quorum, stage, match="these did: rs-02")
     say("rs-02", "power.on")
-    red(then.survivors_have_quorum, stage, match="these did: none")
+    red(assertions.survivors_have_quorum, stage, match="these did: none")
 
 
 def test_runs_nowhere(stage):
     cluster = stage.cluster
-    green(then.runs_nowhere, stage, "web", SOON)
+    green(assertions.runs_nowhere, stage, "web", SOON)
     cluster.holdings = {"rs-02": ["mount /srv/www"]}
-    red(then.runs_nowhere, stage, "web", SOON, match="no node to hold a part of web")
+    red(assertions.runs_nowhere, stage, "web", SOON, match="no node to hold a part of web")
     cluster.machines["rs-02"].state = Power.OFF
     with pytest.raises(Undecided, match=r"it is so [\d.]+ s after the fault; whether it was so within 0.2 s"):
-        then.runs_nowhere(stage, "web", SOON)
+        assertions.runs_nowhere(stage, "web", SOON)
     fault_was(stage, 0)
-    green(then.runs_nowhere, stage, "web", SOON)
+    green(assertions.runs_nowhere, stage, "web", SOON)
 
 
 @pytest.mark.parametrize("part", ["mount /srv/www", "address 192.168.98.244", "listen 80"])
 def test_every_part_of_it_counts(stage, part):
     stage.cluster.holdings = {"rs-01": [part]}
-    red(then.runs_nowhere, stage, "web", SOON, match="no node to hold a part of web")
+    red(assertions.runs_nowhere, stage, "web", SOON, match="no node to hold a part of web")
     fault_was(stage, 0)
-    red(then.node_stops, stage, A, "web", SOON, match="rs-01 to have stopped web")
+    red(assertions.node_stops, stage, A, "web", SOON, match="rs-01 to have stopped web")
 
 
 def test_parts_of_other_services_do_not_count(tmp_path):
@@ -233,7 +233,7 @@ def test_parts_of_other_services_do_not_count(tmp_path):
         assert theirs
         node = scene.node(A)
         cluster.holdings = {name: theirs for name in cluster.topology.cluster_nodes}
-        for step in (lambda: then.runs_nowhere(scene, "web", "5"), lambda: then.node_stops(scene, A, "web", "5")):
+        for step in (lambda: assertions.runs_nowhere(scene, "web", "5"), lambda: assertions.node_stops(scene, A, "web", "5")):
             cluster.holdings[node] = theirs
             fault_was(scene, 0)
             green(step)
@@ -246,7 +246,7 @@ def test_a_port_that_two_services_have_tells_of_neither(stage):
     both = stage.cluster.topology.model_copy(update={"services": {"web": web, "other": web}})
     stage.cluster.topology = both
     stage.cluster.holdings = {"rs-01": ["listen 80"]}
-    green(then.node_stops, stage, A, "web", "5")
+    green(assertions.node_stops, stage, A, "web", "5")
 
 
 def test_a_service_that_shows_nothing_runs_where_the_cluster_says(tmp_path):
@@ -254,48 +254,48 @@ def test_a_service_that_shows_nothing_runs_where_the_cluster_says(tmp_path):
     alone = {"services": {"web": {"group": [{"kind": "resource", "agent": "ocf:pacemaker:Dummy"}]}}}
     with make_cluster(load_with_overrides("web-iscsi", [], alone, "a test"), tmp_path) as cluster:
         scene = make_scene(cluster, tmp_path, "web")
-        red(then.runs_nowhere, scene, "web", SOON, match="no node to hold a part of web")
-        red(then.node_stops, scene, A, "web", SOON, match="rs-01 to have stopped web")
+        red(assertions.runs_nowhere, scene, "web", SOON, match="no node to hold a part of web")
+        red(assertions.node_stops, scene, A, "web", SOON, match="rs-01 to have stopped web")
         cluster.stack.changes = {"resources": ()}
         fault_was(scene, 0)
-        green(then.runs_nowhere, scene, "web", "5")
-        green(then.node_stops, scene, A, "web", "5")
+        green(assertions.runs_nowhere, scene, "web", "5")
+        green(assertions.node_stops, scene, A, "web", "5")
 
 
 def test_node_stops(stage):
     cluster = stage.cluster
     cluster.holdings = {"rs-01": ["address 192.168.98.244"], "rs-02": []}
-    red(then.node_stops, stage, A, "web", SOON, match="rs-01 to have stopped web")
+    red(assertions.node_stops, stage, A, "web", SOON, match="rs-01 to have stopped web")
     fault_was(stage, 0)
-    green(then.node_stops, stage, B, "web", SOON)
+    green(assertions.node_stops, stage, B, "web", SOON)
     stage.clock.soon(4.5, cluster.holdings.clear)
-    green(then.node_stops, stage, A, "web", "5")
+    green(assertions.node_stops, stage, A, "web", "5")
 
 
 def test_rejoins(stage):
     cluster = stage.cluster
-    green(then.rejoins, stage, A, SOON)
+    green(assertions.rejoins, stage, A, SOON)
     cluster.machines["rs-01"].state = Power.OFF
-    red(then.rejoins, stage, A, SOON, match="rs-01 online again")
+    red(assertions.rejoins, stage, A, SOON, match="rs-01 online again")
     cluster.stack.broken = ClusterError("no member tells the cluster's state")
-    red(then.rejoins, stage, A, SOON, match="rs-01 online again")
+    red(assertions.rejoins, stage, A, SOON, match="rs-01 online again")
 
 
 def test_whole_again(stage):
-    green(then.whole_again, stage, SOON)
+    green(assertions.has_recovered, stage, SOON)
     stage.cluster.answering["web"] = False
-    red(then.whole_again, stage, SOON, match="web does not answer on its VIP")
+    red(assertions.has_recovered, stage, SOON, match="web does not answer on its VIP")
     stage.cluster.answering["web"] = True
     with pytest.raises(Undecided, match="the cluster whole: it is so"):
-        then.whole_again(stage, SOON)
+        assertions.has_recovered(stage, SOON)
 
 
 def test_same_configuration(stage):
     for session in stage.cluster.sessions.values():
         session.answer = lambda command: (0, "5f1e  -\n")
-    green(then.same_configuration, stage)
+    green(assertions.same_configuration, stage)
     stage.cluster.sessions["rs-02"].answer = lambda command: (0, "a0b1  -\n")
-    red(then.same_configuration, stage, match="rs-01 5f1e, rs-02 a0b1")
+    red(assertions.same_configuration, stage, match="rs-01 5f1e, rs-02 a0b1")
 
 
 def test_audited(stage):
@@ -303,13 +303,13 @@ def test_audited(stage):
             "df tmpfs 1000 10 990 1% /var/log\nlog /var/log/corosync/corosync.log 812\n")
     for session in stage.cluster.sessions.values():
         session.answer = lambda command: (0, fine)
-    green(then.audited, stage)
+    green(assertions.audited, stage)
     for line, words in (("core /var/lib/pacemaker/cores/core.812", "rs-02: core file .*/core.812"),
                         ("crash [ 12.1] corosync[99]: segfault at 0 ip 00", "rs-02: a process crashed: .*segfault"),
                         ("df /dev/sdb 100 97 3 97% /srv", "rs-02: /srv has only 3 % free"),
                         ("log /var/log/pacemaker/pacemaker.log 0", "rs-02: nothing was logged to .*pacemaker.log")):
         stage.cluster.sessions["rs-02"].answer = lambda command, line=line: (0, f"{fine}{line}\n")
-        red(then.audited, stage, match=words)
+        red(assertions.audited, stage, match=words)
 
 
 # -- what all of them have in common -------------------------------------------------------------------------------
@@ -318,7 +318,7 @@ def test_audited(stage):
 @pytest.mark.parametrize("words", ["the moon", "node rs-09", 'node "rs 01"', "rs-01", "the second standby"])
 def test_an_unknown_node_is_not_the_clusters_failure(stage, words):
     with pytest.raises(ClusterError, match="is no node here; say the active node"):
-        then.is_fenced(stage, words, SOON)
+        assertions.is_fenced(stage, words, SOON)
 
 
 @pytest.mark.parametrize(("words", "node"), [

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.steps import then_client
+from fenceline.steps import clients
 from tests.judge import logs
 from tests.steps.colours import green, promise, red
 
@@ -17,18 +17,18 @@ def log(error: str = "no answer within 2 s", kind: str = "append") -> logs.Log:
 
 
 def test_only_a_pause(judged):  # noqa: F811 - the fixture
-    green(then_client.only_a_pause, judged(log()), "web", "3.5")
-    red(then_client.only_a_pause, judged(log()), "web", "3", match=r"web paused for 3\.1\d s, at most 3 s were")
+    green(clients.only_a_pause, judged(log()), "web", "3.5")
+    red(clients.only_a_pause, judged(log()), "web", "3", match=r"web paused for 3\.1\d s, at most 3 s were")
 
 
 @pytest.mark.parametrize("error", ["status 500", "Connection refused", "connected, then: Connection reset by peer"])
 def test_an_error_is_no_pause(judged, error):  # noqa: F811 - the fixture
-    red(then_client.only_a_pause, judged(log(error)), "web", "60", match=f"1 requests of web's client .* '{error}'")
+    red(clients.only_a_pause, judged(log(error)), "web", "60", match=f"1 requests of web's client .* '{error}'")
 
 
 def test_what_never_ends_is_no_pause_either(judged):  # noqa: F811 - the fixture
     gone = logs.Log().baseline().ready(2.0).ticks(0.1, 40, logs.A, logs.B).good(0.1, 20, logs.A).bad_sectors(20, 39).end(40)
-    red(then_client.only_a_pause, judged(gone), "web", "60", match="web has not come back")
+    red(clients.only_a_pause, judged(gone), "web", "60", match="web has not come back")
 
 
 def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture
@@ -47,6 +47,6 @@ def test_clients_behind_a_router_are_answered(stage):
     say(ok=False)
     say(asked=5)
     say(service="mail")
-    red(then_client.answers_routed, stage, "web", "0.2", match="behind a router: not within 0.2 s")
+    red(clients.answers_routed, stage, "web", "0.2", match="behind a router: not within 0.2 s")
     say()
-    green(then_client.answers_routed, stage, "web", "5")
+    green(clients.answers_routed, stage, "web", "5")

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from fenceline.model.load import load_topology
-from fenceline.steps import then
-from fenceline.steps import then_directors as directors
+from fenceline.steps import assertions
+from fenceline.steps import directors
 from tests.fakes import make_cluster, make_scene
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 
@@ -66,13 +66,13 @@ def test_a_director_that_hung_has_kept_the_address_when_the_other_one_lets_go(tm
                     **{"from": "www1"})
         happens("address", "lb1", ip="192.168.70.200", device="eth1", present=True)
         happens("power.paused", "lb1")
-        red(then.relocates, scene, "web", A, SOON, match="web answered by way of lb1: not within")
+        red(assertions.relocates, scene, "web", A, SOON, match="web answered by way of lb1: not within")
         has("lb2", True)
-        green(then.relocates, scene, "web", B, "5")
-        red(then.relocates, scene, "web", A, SOON)
+        green(assertions.relocates, scene, "web", B, "5")
+        red(assertions.relocates, scene, "web", A, SOON)
         happens("power.resumed", "lb1")
         has("lb2", False)
-        green(then.relocates, scene, "web", A, "5")
+        green(assertions.relocates, scene, "web", A, "5")
 
 
 def test_machine_answers(stage, reply):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.steps import then
+from fenceline.steps import assertions
 from tests.steps.colours import SOON, A, B, fault_was, green, red
 
 
@@ -14,13 +14,13 @@ def test_who_was_fenced_before_the_cable_was_in_again_was_fenced(stage, say):
     stage.moments.mark_step_start("when")
     stage.moments.mark_fault()
     stage.moments.mark_step_start("then")
-    red(then.nobody_fenced, stage, match="a node was fenced")
-    red(then.nobody_fenced_for, stage, SOON, match="a node was fenced")
-    red(then.is_not_fenced, stage, A, SOON, match="rs-01 was fenced")
+    red(assertions.nobody_fenced, stage, match="a node was fenced")
+    red(assertions.nobody_fenced_for, stage, SOON, match="a node was fenced")
+    red(assertions.is_not_fenced, stage, A, SOON, match="rs-01 was fenced")
     stage.moments.mark_step_start("when")
     stage.moments.mark_fault()
     stage.moments.mark_step_start("then")
-    green(then.nobody_fenced, stage)
+    green(assertions.nobody_fenced, stage)
 
 
 def test_one_that_is_fenced_while_the_cable_is_cut_for_a_moment_is_fenced_in_time(stage, say):
@@ -28,13 +28,13 @@ def test_one_that_is_fenced_while_the_cable_is_cut_for_a_moment_is_fenced_in_tim
     say("rs-01", "power.off", why="fence")
     stage.moments.mark_fault()
     stage.moments.mark_step_start("then")
-    green(then.is_fenced, stage, A, SOON)
-    red(then.is_fenced, stage, B, SOON)
-    green(then.somebody_fenced, stage, SOON)
+    green(assertions.is_fenced, stage, A, SOON)
+    red(assertions.is_fenced, stage, B, SOON)
+    green(assertions.somebody_fenced, stage, SOON)
 
 
 def test_somebody_is_fenced(stage):
-    red(then.somebody_fenced, stage, SOON, match="somebody fenced")
+    red(assertions.somebody_fenced, stage, SOON, match="somebody fenced")
 
 
 def test_what_a_when_waited_for_is_no_objection(stage, say):
@@ -43,77 +43,77 @@ def test_what_a_when_waited_for_is_no_objection(stage, say):
     stage.moments.mark_awaited()
     stage.moments.mark_fault()
     stage.moments.mark_step_start("then")
-    green(then.nobody_fenced, stage)
+    green(assertions.nobody_fenced, stage)
 
 
 def test_is_fenced(stage, say):
-    red(then.is_fenced, stage, A, SOON, match="rs-01 fenced: not within 0.2 s of the fault")
+    red(assertions.is_fenced, stage, A, SOON, match="rs-01 fenced: not within 0.2 s of the fault")
     say("rs-02", "power.off", why="fence")
-    red(then.is_fenced, stage, A, "0.1", match="not within")
+    red(assertions.is_fenced, stage, A, "0.1", match="not within")
     say("rs-01", "power.off", why="crash")
-    red(then.is_fenced, stage, A, "0.1", match="not within")
+    red(assertions.is_fenced, stage, A, "0.1", match="not within")
     say("rs-01", "power.off", why="fence")
     fault_was(stage, 0.1)
-    green(then.is_fenced, stage, A, "5")
+    green(assertions.is_fenced, stage, A, "5")
 
 
 def test_a_node_without_power_is_fenced_when_its_device_says_so(stage, say):
     fault_was(stage, 1)
     say("rs-01", "bmc.done", 0.9, action="status", ok=True)
-    red(then.is_fenced, stage, A, "2", match="rs-01 fenced: not within")  # it is on
+    red(assertions.is_fenced, stage, A, "2", match="rs-01 fenced: not within")  # it is on
     say("rs-01", "power.off", 0.8, why="power_off")
     say("rs-01", "bmc.done", 0.7, action="status", ok=False)
     say("rs-02", "bmc.done", 0.7, action="status", ok=True)
-    red(then.is_fenced, stage, A, "4", match="rs-01 fenced: not within")
+    red(assertions.is_fenced, stage, A, "4", match="rs-01 fenced: not within")
     fault_was(stage, 1)
     say("rs-01", "bmc.done", 0.1, action="status", ok=True)
-    green(then.is_fenced, stage, A, "5")
+    green(assertions.is_fenced, stage, A, "5")
 
 
 def test_a_fencing_before_the_fault_does_not_count(stage, say):
     say("rs-01", "power.off", seconds_ago=1, why="fence")
-    red(then.is_fenced, stage, A, "0.1")
+    red(assertions.is_fenced, stage, A, "0.1")
 
 
 def test_a_fencing_that_came_too_late_is_told_apart(stage, say):
     fault_was(stage, 10)
     say("rs-01", "power.off", why="fence")
-    red(then.is_fenced, stage, A, "5", match=r"too late, after 10.0 s; 5 s were allowed")
+    red(assertions.is_fenced, stage, A, "5", match=r"too late, after 10.0 s; 5 s were allowed")
 
 
 def test_the_deadline_is_counted_from_the_fault(stage, say):
     fault_was(stage, 10)
     begun = stage.clock.now()
-    red(then.is_fenced, stage, A, "5", match="not within 5 s")
+    red(assertions.is_fenced, stage, A, "5", match="not within 5 s")
     assert stage.clock.now() - begun < 0.1
 
 
 def test_an_event_that_comes_while_it_is_waited_for(stage, say):
     stage.clock.soon(4.9, lambda: say("rs-01", "power.off", why="fence"))
-    green(then.is_fenced, stage, A, "5")
+    green(assertions.is_fenced, stage, A, "5")
 
 
 def test_is_not_fenced(stage, say):
     say("rs-02", "power.off", why="fence")
-    green(then.is_not_fenced, stage, A, "0.1")
+    green(assertions.is_not_fenced, stage, A, "0.1")
     say("rs-01", "power.off", why="fence")
-    red(then.is_not_fenced, stage, A, "0.1", match="rs-01 was fenced")
+    red(assertions.is_not_fenced, stage, A, "0.1", match="rs-01 was fenced")
 
 
 def test_is_not_fenced_sees_what_is_still_to_come(stage, say):
     stage.clock.soon(4.9, lambda: say("rs-01", "power.off", why="fence"))
-    red(then.is_not_fenced, stage, A, "5")
+    red(assertions.is_not_fenced, stage, A, "5")
 
 
 def test_nobody_fenced(stage, say):
     say("rs-02", "power.off", why="power_off")
-    green(then.nobody_fenced, stage)
-    green(then.nobody_fenced_for, stage, "0.1")
+    green(assertions.nobody_fenced, stage)
+    green(assertions.nobody_fenced_for, stage, "0.1")
     say("rs-02", "power.off", why="fence")
-    red(then.nobody_fenced, stage, match="a node was fenced.*rs-02 power.off")
-    red(then.nobody_fenced_for, stage, "0.1", match="a node was fenced")
+    red(assertions.nobody_fenced, stage, match="a node was fenced.*rs-02 power.off")
+    red(assertions.nobody_fenced_for, stage, "0.1", match="a node was fenced")
 
 
 def test_nobody_fenced_for_waits(stage, say):
     stage.clock.soon(4.9, lambda: say("rs-02", "power.off", why="fence"))
-    red(then.nobody_fenced_for, stage, "5")
+    red(assertions.nobody_fenced_for, stage, "5")

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.model.verdict import Verdict
-from fenceline.steps import then_service, waiting
+from fenceline.steps import waiting; from fenceline.steps import interruptions
 from tests.cluster.test_serving import answers
 from tests.steps.colours import green, red
 
@@ -19,13 +19,13 @@ def reply(stage, node="rs-01", ok=True, ago=0.0, asked=0.0):
 
 def test_not_interrupted(stage, say):
     stage.moments.last_fault_ns = stage.clock.ago(1)
-    red(then_service.not_interrupted, stage, "web", match="web answered")
+    red(interruptions.not_interrupted, stage, "web", match="web answered")
     say("rs-01", "mount", seconds_ago=20, mountpoint="/srv/www", mounted=False)  # before the fault
     say("rs-01", "mount", mountpoint="/srv/other", mounted=False)
     say("rs-01", "address", ip="192.168.98.244", present=True, baseline=True)
     say("san-01", "listen", port=80, present=False)
     with answers(stage.cluster, "rs-01"):
-        green(then_service.not_interrupted, stage, "web")
+        green(interruptions.not_interrupted, stage, "web")
 
 
 @pytest.mark.parametrize(("node", "kind", "data", "words"), [
@@ -37,7 +37,7 @@ def test_not_interrupted(stage, say):
 def test_a_part_that_was_stopped_or_restarted(stage, say, node, kind, data, words):
     say(node, kind, **data)
     with answers(stage.cluster, "rs-01"):
-        red(then_service.not_interrupted, stage, "web", match=words)
+        red(interruptions.not_interrupted, stage, "web", match=words)
 
 
 @pytest.mark.parametrize(("had", "off_ago", "is_interrupted"), [
@@ -50,9 +50,9 @@ def test_a_node_that_has_booted_interrupts_only_what_it_had(stage, say, had, off
     say("rs-02", "mount", mountpoint="/srv/www", mounted=False)
     with answers(stage.cluster, "rs-01"):
         if is_interrupted:
-            red(then_service.not_interrupted, stage, "web", match="the mount of /srv/www ended on rs-02")
+            red(interruptions.not_interrupted, stage, "web", match="the mount of /srv/www ended on rs-02")
         else:
-            green(then_service.not_interrupted, stage, "web")
+            green(interruptions.not_interrupted, stage, "web")
 
 
 def test_what_may_have_been_before_is_no_interruption(stage):
@@ -61,16 +61,16 @@ def test_what_may_have_been_before_is_no_interruption(stage):
     stage.run.log.record("guest", "rs-01", "listen", {"port": 80, "present": True}, t_ns=stage.clock.ago(0.95),
                          late_ns=120_000_000)
     with answers(stage.cluster, "rs-01"):
-        green(then_service.not_interrupted, stage, "web")
+        green(interruptions.not_interrupted, stage, "web")
 
 
 def test_one_question_without_an_answer_is_an_interruption(stage):
     stage.moments.last_fault_ns = stage.clock.ago(1)
     reply(stage, ok=False, ago=0.2, asked=2)  # asked before the fault
     with answers(stage.cluster, "rs-01"):
-        green(then_service.not_interrupted, stage, "web")
+        green(interruptions.not_interrupted, stage, "web")
         reply(stage, ok=False)
-        red(then_service.not_interrupted, stage, "web", match=r"a client got no answer \(refused\)")
+        red(interruptions.not_interrupted, stage, "web", match=r"a client got no answer \(refused\)")
 
 
 def test_an_unanswered_question_that_the_host_kept_from_its_answer_decides_nothing(stage, say):
@@ -79,9 +79,9 @@ def test_an_unanswered_question_that_the_host_kept_from_its_answer_decides_nothi
     say(None, "host.waited", 1.9, over=1.1, seconds={"rs-01": 0.9})
     with answers(stage.cluster, "rs-01"):
         with pytest.raises(Undecided, match=r"got no answer .*; but for 0.9 s of the 1.0 s machines"):
-            then_service.not_interrupted(stage, "web")
+            interruptions.not_interrupted(stage, "web")
         reply(stage, ok=False, ago=0.5)  # refused at once: no host is to blame
-        red(then_service.not_interrupted, stage, "web", match="interrupted 4.5 s after the fault")
+        red(interruptions.not_interrupted, stage, "web", match="interrupted 4.5 s after the fault")
 
 
 def test_one_that_another_node_answered_too(stage):
@@ -89,7 +89,7 @@ def test_one_that_another_node_answered_too(stage):
     reply(stage, ago=0.3)
     reply(stage, "rs-02", ago=0.2)
     with answers(stage.cluster, "rs-02"):
-        red(then_service.not_interrupted, stage, "web", match="answers came from rs-01, rs-02")
+        red(interruptions.not_interrupted, stage, "web", match="answers came from rs-01, rs-02")
 
 
 def test_time_passes_and_changes_nothing(stage):

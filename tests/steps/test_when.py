@@ -3,7 +3,7 @@
 import pytest
 
 from fenceline.model.load import load_topology
-from fenceline.steps import when
+from fenceline.steps import actions
 from tests.fakes import make_cluster, make_scene
 
 
@@ -14,7 +14,7 @@ def stage(tmp_path):
 
 
 def test_a_cable_is_out_for_as_long_as_is_said(stage):
-    when.cut_for_a_while(stage, "heartbeat network", "the standby", "2")
+    actions.cut_for_a_while(stage, "heartbeat network", "the standby", "2")
     seen = [(event.kind, event.node, event.t_ns / 1e9) for event in stage.run.log.events()
             if event.kind in ("link.down", "link.up")]
     assert [(kind, node) for kind, node, _ in seen] == [("link.down", "rs-02"), ("link.up", "rs-02")]

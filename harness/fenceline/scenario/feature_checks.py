@@ -97,7 +97,7 @@ def display_text(definition: Any) -> str:
     """
     for source in (definition.step_func, definition.parser):
         if hasattr(source, "reads"):
-            return source.reads
+            return source.display
     pattern = getattr(definition.parser, "regex", None)
     return readable_pattern(pattern.pattern) if pattern else definition.parser.name
 

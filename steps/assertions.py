@@ -1,4 +1,4 @@
-"""Then: what must have happened, and what must not. Each has a deadline, counted from the last fault."""
+"""Then steps about fencing, failover, quorum and recovery. Their deadlines count from the last fault."""
 
 from __future__ import annotations
 
@@ -18,29 +18,34 @@ from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.vip_tracker import VipTracker
 from fenceline.stacks.state import ClusterState
-from fenceline.steps.words import phrase, then, when
+from fenceline.steps.patterns import phrase, then, when
 
 
 def was_fenced(node: str | None = None):
-    """A predicate: ``node`` (or any) was made safe: its BMC cut its power, its watchdog or a poison pill reset it."""
+    """Return a predicate for events in which ``node``, or any node, is fenced by its BMC, its watchdog or a poison
+    pill.
+    """
     return lambda event: is_fencing(event) and (node is None or event.node == node)
 
 
 def was_found_off(context: ScenarioContext, node: str):
-    """A predicate: ``node``'s fencing device told a member that it is off, as it had lost its power: there is nothing
-    left to be cut, and for the cluster it is fenced."""
-    def told(event: Event) -> bool:
+    """Return a predicate for events in which a fence device reports success for a node that had already lost power.
+
+    No power is cut in that case, but the cluster regards the node as fenced.
+    """
+    def matches(event: Event) -> bool:
         if event.kind != "bmc.done" or event.node != node or not event.data["ok"]:
             return False
-        power = [one.kind for one in context.cluster.log.events()
-                 if one.node == node and one.kind in ("power.on", "power.off") and one.t_ns <= event.t_ns]
-        return power[-1:] == ["power.off"]
-    return told
+        power_events = [earlier.kind for earlier in context.cluster.log.events()
+                 if earlier.node == node and earlier.kind in ("power.on", "power.off") and earlier.t_ns <= event.t_ns]
+        return power_events[-1:] == ["power.off"]
+    return matches
 
 
 def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",)):
-    """A predicate: a client, one of those whose answers are of ``kinds``, got none to what it asked after
-    ``since_ns``."""
+    """Return a predicate for failed requests that were sent after ``since_ns``. ``kinds`` are the event kinds to
+    consider.
+    """
     return lambda event: (event.kind in kinds and event.data["service"] == service and not event.data["ok"]
                           and event.data["sent_ns"] > since_ns)
 
@@ -49,15 +54,15 @@ def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",
 @needs("fencing")
 def is_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
-    cut, off = was_fenced(name), was_found_off(context, name)
-    context.since_fault.expect_event(lambda event: cut(event) or off(event), float(seconds), f"{name} fenced",
+    is_cut, is_found_off = was_fenced(name), was_found_off(context, name)
+    context.since_fault.expect_event(lambda event: is_cut(event) or is_found_off(event), float(seconds), f"{name} fenced",
                             context.moments.fault_step_start_ns)
 
 
 @then(phrase(r"somebody is fenced within <seconds>"))
 @needs("fencing")
 def somebody_fenced(context: ScenarioContext, seconds: str) -> None:
-    """In a split that either side may survive."""
+    """Assert that any node is fenced, for a split that either side may win."""
     context.since_fault.expect_event(was_fenced(), float(seconds), "somebody fenced", context.moments.fault_step_start_ns)
 
 
@@ -78,16 +83,15 @@ def nobody_fenced_for(context: ScenarioContext, seconds: str) -> None:
     context.since_when_steps.expect_no_event(was_fenced(), float(seconds), "a node was fenced")
 
 
-def _was_back(context: ScenarioContext, service: str) -> str:
-    """That ``service`` is on a node again which went off and was back at once, in words; empty where it is not."""
+def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
+    """Return a hint if the service is back on a node that rebooted before it could fail over; otherwise ""."""
     events, since_ns = context.cluster.log.events(), context.moments.fault_injected_ns
-    found = next(filter(good_reply(service, since_ns), reversed(events)), None)
-    boots = [event for event in events if found and event.kind == "power.on" and event.node == found.data["from"]
-             and since_ns < event.t_ns < found.t_ns]
+    last_reply = next(filter(good_reply(service, since_ns), reversed(events)), None)
+    boots = [event for event in events if last_reply and event.kind == "power.on" and event.node == last_reply.data["from"]
+             and since_ns < event.t_ns < last_reply.t_ns]
     if not boots or context.cluster.topology.boot_time:
         return ""
-    return (f"; {found.data['from']} has it, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after the "
-            "fault. Machines boot in seconds here, and servers in minutes: the topology's boot_time: 30s holds them")
+    return (f"; it runs on {last_reply.data['from']}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the topology to delay them")
 
 
 @then(phrase(r"<service> relocates to <node> within <seconds>"))
@@ -100,19 +104,20 @@ def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -
             context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, name), float(seconds),
                                     f"{service} answered by {name}")
         except DeadlineMissed as error:
-            raise DeadlineMissed(f"{error}{_was_back(context, service)}") from None
+            raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
         return
-    # the answer comes from a real server: the node is the one that had the address when it was asked
-    way, good = VipTracker(context.cluster.log, str(settings.vip.address)), good_reply(service, context.moments.fault_injected_ns)
-    context.since_fault.expect_event(lambda event: good(event) and way.holder_at(event.data["sent_ns"]) == name, float(seconds),
+    # A real server sends the reply, so check which director had the VIP when the request was sent.
+    vip_owners, is_good_reply = VipTracker(context.cluster.log, str(settings.vip.address)), good_reply(service, context.moments.fault_injected_ns)
+    context.since_fault.expect_event(lambda event: is_good_reply(event) and vip_owners.holder_at(event.data["sent_ns"]) == name, float(seconds),
                             f"{service} answered by way of {name}")
 
 
 @then(phrase(r"<service> answers within <seconds>"))
 def answers(context: ScenarioContext, service: str, seconds: str) -> None:
-    """What was asked once the fault was in force, by a node that is not lost to it."""
-    good = good_reply(service, context.moments.fault_injected_ns)
-    context.since_fault.expect_event(lambda event: good(event) and not context.faults.is_lost(event.data["from"]), float(seconds),
+    """Assert that a request sent after the fault became active is answered by a node that the fault did not take out.
+    """
+    is_good_reply = good_reply(service, context.moments.fault_injected_ns)
+    context.since_fault.expect_event(lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"]), float(seconds),
                             f"{service} answering")
 
 
@@ -124,34 +129,34 @@ def stops_answering(context: ScenarioContext, service: str, seconds: str) -> Non
 
 @then(phrase(r"<service> stays on <node> for <seconds>"))
 def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
-    """From now on: where it was before is no matter."""
+    """Assert that the service stays on the node from now on, wherever it ran before."""
     name = context.node(node)
     settings = context.cluster.topology.services[service]
     if settings.real_servers:
-        # whoever answers, it is by way of the node with the address
+        # Any real server may answer, but through the director that has the VIP.
         vip = str(settings.vip.address)
         context.from_now.expect_no_next_event(lambda since: lambda event: (
             event.kind == "address" and event.data["ip"] == vip and event.data["present"] and event.node != name),
             float(seconds), f"{vip} on another node than {name}")
         held = context.cluster.agents.holdings_of(name)
-        assert f"address {vip}" in held, f"{name} has not got {vip}; it has {', '.join(held) or 'nothing'}"
+        assert f"address {vip}" in held, f"{name} does not have {vip}; it has {', '.join(held) or 'nothing'}"
         context.from_now.expect_reply(service)
         return
 
     only_answered_by(context, service, name, float(seconds), "node")
 
 
-def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, what: str) -> None:
-    """Nobody but ``name`` answers for ``service`` from now on; others are told of as another ``what``."""
+def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, noun: str) -> None:
+    """Assert that only the machine ``name`` answers for a service from now on. ``noun`` is used in the message."""
     context.from_now.expect_no_next_event(lambda since: lambda event: (good_reply(service, since)(event)
                                                           and event.data["from"] != name),
-                             seconds, f"{service} was answered by another {what} than {name}")
-    # silence is no proof: it must answer, from there, now
+                             seconds, f"{service} was answered by another {noun} than {name}")
+    # The absence of other replies proves nothing unless this machine still answers.
     context.from_now.expect_reply(service, name)
 
 
 @then(phrase(r"<service> does not answer for <seconds>"))
-def stays_away(context: ScenarioContext, service: str, seconds: str) -> None:
+def stays_down(context: ScenarioContext, service: str, seconds: str) -> None:
     context.from_now.expect_no_next_event(lambda since: good_reply(service, since), float(seconds), f"{service} answered")
 
 
@@ -177,47 +182,53 @@ def loses_quorum(context: ScenarioContext, node: str, seconds: str) -> None:
 @then("the surviving partition has quorum")
 @needs("quorum")
 def survivors_have_quorum(context: ScenarioContext) -> None:
-    # a fenced node that is back within seconds survived nothing: corosync has taken it in, its Pacemaker not yet
-    started = {event.node for event in context.run.log.events()
+    # A fenced node that is back within seconds is not a survivor. It has joined Corosync, but not yet Pacemaker.
+    restarted = {event.node for event in context.run.log.events()
                if event.kind == "power.on" and event.t_ns >= context.moments.last_fault_ns}
     survivors = [node for node in context.cluster.topology.cluster_nodes
-                 if context.cluster.is_running(node) and node not in started]
+                 if context.cluster.is_running(node) and node not in restarted]
     quorate = [node for node in survivors if (context.cluster.agents.quorum_of(node) or {}).get("quorate")]
-    assert quorate, f"no node that ran all the time has quorum; these did: {', '.join(survivors) or 'none'}"
-    seen: list[ClusterState] = []
+    assert quorate, f"no surviving node has quorum; the survivors are: {', '.join(survivors) or 'none'}"
+    last_state: list[ClusterState] = []
 
-    def is_told() -> bool:
-        # Pacemaker learns it from corosync, and is asked after that: it may be a moment behind
-        seen[:] = [_told_by(context, quorate)]
-        return seen[0].quorate
+    def stack_has_quorum() -> bool:
+        # Pacemaker learns about quorum from Corosync, so it may lag briefly.
+        last_state[:] = [_first_reported_state(context, quorate)]
+        return last_state[0].quorate
     with contextlib.suppress(DeadlineMissed):
-        context.cluster.poll(is_told, 5.0, f"Pacemaker on {quorate[0]} to know of its quorum", DeadlineMissed)
-    assert seen[0].quorate, f"{quorate[0]} has quorum, but the partition of its DC {seen[0].coordinator} does not"
+        context.cluster.poll(stack_has_quorum, 5.0, f"Pacemaker on {quorate[0]} to know of its quorum", DeadlineMissed)
+    assert last_state[0].quorate, f"{quorate[0]} has quorum, but the partition of its DC {last_state[0].coordinator} does not"
 
 
-def _told_by(context: ScenarioContext, nodes: Sequence[str]) -> ClusterState:
-    """The cluster as the first of ``nodes`` sees it whose cluster software tells: where Pacemaker alone was stopped,
-    its node votes on and can't."""
+def _first_reported_state(context: ScenarioContext, nodes: Sequence[str]) -> ClusterState:
+    """Return the cluster state from the first node that can report it.
+
+    A node on which only Pacemaker was stopped still votes, but cannot report a state.
+    """
     for node in nodes[:-1]:
         with contextlib.suppress(ClusterSilent):
             return context.cluster.stack.state(node)
     return context.state(nodes[-1])
 
 
-def parts_held(context: ScenarioContext, node: str, service: str) -> list[str]:
-    """What ``node`` holds of ``service``: its mount, its address, the port of its daemon where the cluster starts that
-    and no other service has the same. Of one that has nothing of that to be seen by, what the cluster says."""
+def resources_held(context: ScenarioContext, node: str, service: str) -> list[str]:
+    """Return the resources of a service that a node holds.
+
+    These are the mounts, the VIPs and the application's port. The port counts only if the cluster starts the
+    application and no other service uses it. If the service has none of these, use the resources that the cluster
+    reports.
+    """
     topology = context.cluster.topology
     settings = topology.services[service]
-    parts = {f"mount {part.mountpoint}" for part in settings.filesystems}
-    parts |= {f"address {part.address}" for part in settings.vips}
+    resources = {f"mount {resource.mountpoint}" for resource in settings.filesystems}
+    resources |= {f"address {resource.address}" for resource in settings.vips}
     if settings.daemon and not topology.stack.runs_everywhere and not any(
             other.daemon and other.daemon.port == settings.daemon.port
             for name, other in topology.services.items() if name != service):
-        parts.add(f"listen {settings.daemon.port}")
-    if not parts:
-        return sorted(part.name for part in context.cluster.state().parts(service) if node in part.nodes)
-    return sorted(parts & set(context.cluster.agents.holdings_of(node)))
+        resources.add(f"listen {settings.daemon.port}")
+    if not resources:
+        return sorted(resource.name for resource in context.cluster.state().parts(service) if node in resource.nodes)
+    return sorted(resources & set(context.cluster.agents.holdings_of(node)))
 
 
 @then(phrase(r"<service> runs nowhere within <seconds>"))
@@ -226,33 +237,37 @@ def runs_nowhere(context: ScenarioContext, service: str, seconds: str) -> None:
 
     def holders() -> list[str]:
         return [node for node in cluster.topology.service_nodes
-                if cluster.machine(node).power() is Power.ON and parts_held(context, node, service)]
-    context.since_fault.expect_condition(lambda: not holders(), float(seconds), f"no node to hold a part of {service}")
+                if cluster.machine(node).power() is Power.ON and resources_held(context, node, service)]
+    context.since_fault.expect_condition(lambda: not holders(), float(seconds), f"no node to hold a resource of {service}")
 
 
 @then(phrase(r"<node> stops <service> within <seconds>"))
 def node_stops(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_condition(lambda: not parts_held(context, name, service), float(seconds),
+    context.since_fault.expect_condition(lambda: not resources_held(context, name, service), float(seconds),
                               f"{name} to have stopped {service}")
 
 
 @then(phrase(r"<node> rejoins within <seconds>"))
 def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
-    """For the others a node that was just taken is online yet, and so is one that is back before they missed it."""
+    """Assert that a node is online again.
+
+    The others still list a node that has only just failed, or that returned before they noticed. In that case, first
+    give the fault time to take effect.
+    """
     name, cluster = context.node(node), context.cluster
-    if not _was_away(context, name):
+    if not _was_absent(context, name):
         context.wait_for_fault_effects()
 
     def is_back() -> bool:
-        own = cluster.agents.quorum_of(name)
-        return (cluster.is_running(name) and (own is None or own["quorate"])
+        quorum = cluster.agents.quorum_of(name)
+        return (cluster.is_running(name) and (quorum is None or quorum["quorate"])
                 and name in cluster.state().online())
     context.since_fault.expect_condition(is_back, float(seconds), f"{name} online again")
 
 
-def _was_away(context: ScenarioContext, node: str) -> bool:
-    """Whether ``node`` was off, or missed by another, since the last fault."""
+def _was_absent(context: ScenarioContext, node: str) -> bool:
+    """Return whether a node has been off, paused or missing from another node's membership since the last fault."""
     return any(event.t_ns >= context.moments.fault_step_start_ns and (
         (event.node == node and event.kind in ("power.off", "power.paused"))
         or (event.node != node and event.kind == "quorum" and node not in event.data["members"]))
@@ -261,38 +276,39 @@ def _was_away(context: ScenarioContext, node: str) -> bool:
 
 @when(phrase(r"the cluster is whole again within <seconds>"))
 @then(phrase(r"the cluster is whole again within <seconds>"))
-def whole_again(context: ScenarioContext, seconds: str) -> None:
+def has_recovered(context: ScenarioContext, seconds: str) -> None:
     context.since_fault.expect_healthy(float(seconds))
 
 
 @then(phrase(r"the outage of <service> was at most <seconds>"))
 def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None:
-    """One that goes on is waited for until it is over, or too long."""
+    """Assert the length of the longest outage. Wait for a current outage until it ends or exceeds the limit."""
     context.wait_for_fault_effects()
-    found: list[Outage] = []
+    outages: list[Outage] = []
 
     def is_decided() -> bool:
-        found[:] = context.judge.outages(service)
-        return all(outage.end_ns is not None or outage.seconds > float(seconds) for outage in found)
-    context.cluster.poll(is_decided, 2 * float(seconds) + 5.0, f"the outage of {service} to be over, or too long")
-    longest = max((outage.seconds for outage in found), default=0.0)
-    assert longest <= float(seconds), f"{service} was away for {longest:.2f} s, at most {seconds} s were allowed"
+        outages[:] = context.judge.outages(service)
+        return all(outage.end_ns is not None or outage.seconds > float(seconds) for outage in outages)
+    context.cluster.poll(is_decided, 2 * float(seconds) + 5.0, f"the outage of {service} to end or exceed the limit")
+    longest = max((outage.seconds for outage in outages), default=0.0)
+    assert longest <= float(seconds), f"{service} was down for {longest:.2f} s, at most {seconds} s were allowed"
 
 
-def assert_promise(context: ScenarioContext, promise: str) -> None:
-    finding = context.judge.decided_check(promise)
-    if finding.verdict is not Verdict.PASS:
-        # not `assert`: pytest would add the finding's whole evidence to the words
-        raise AssertionError(f"{promise}: {finding.reason}")
+def assert_invariant(context: ScenarioContext, invariant: str) -> None:
+    """Wait until the check of an invariant is decided, and raise ``AssertionError`` unless it passes."""
+    result = context.judge.decided_check(invariant)
+    if result.verdict is not Verdict.PASS:
+        # Not `assert`, because pytest would add all the evidence to the message.
+        raise AssertionError(f"{invariant}: {result.reason}")
 
 
 @then("no node has anything to show that it should not: core files, crashes, full disks, empty logs")
 def audited(context: ScenarioContext) -> None:
     cluster = context.cluster
-    found = [audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs), within=30).out)
+    audits = [audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs), within=30).out)
              for node in cluster.topology.cluster_nodes if cluster.is_running(node)]
-    context.run.log.record("stack", None, "audit", {one.node: asdict(one) for one in found})
-    problems = [problem for one in found for problem in one.problems()]
+    context.run.log.record("stack", None, "audit", {node_audit.node: asdict(node_audit) for node_audit in audits})
+    problems = [problem for node_audit in audits for problem in node_audit.problems()]
     assert not problems, "; ".join(problems)
 
 
@@ -305,6 +321,6 @@ def same_configuration(context: ScenarioContext) -> None:
 
 
 @then(phrase(r'the promise "(?P<promise>[^"]+)" is broken within <seconds>'))
-def promise_broken(context: ScenarioContext, promise: str, seconds: str) -> None:
+def invariant_violated(context: ScenarioContext, promise: str, seconds: str) -> None:
     assert promise in INVARIANTS, INVARIANTS.unknown_message(promise)
     context.since_fault.expect_violation(promise, float(seconds), lambda: context.judge.check_with_state(promise))

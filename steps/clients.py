@@ -1,14 +1,14 @@
-"""Then: what clients that are no plain ones must have seen: a machine that mounts, one behind a router."""
+"""Then steps about special clients: a machine that mounts the service, and a client behind a router."""
 
 from __future__ import annotations
 
 from fenceline.model.event import good_reply
 from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.words import phrase, then
+from fenceline.steps.patterns import phrase, then
 
-#: What a request ends with whose answer was waited for in vain: a pause. Anything else is an error.
-_PAUSE = ("no answer within", "connected, but no answer within", "no connection within")
+#: Errors that start like this are timeouts, which count as a pause. All others are real errors.
+_TIMEOUT_PREFIXES = ("no answer within", "connected, but no answer within", "no connection within")
 
 
 @then(phrase(r"<service> answers clients behind a router within <seconds>"))
@@ -20,12 +20,12 @@ def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None
 @then(phrase(r"the client of <service> saw no more than a pause of <seconds>"))
 @needs("client")
 def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Since the scenario began; an error is what the file system told who asked it."""
+    """Assert that, since the scenario began, the client's file system returned no error and paused only briefly."""
     context.wait_for_fault_effects()
     begin_ns = next(event.t_ns for event in context.run.log.events() if event.kind == "ready")
     errors = [event for event in context.run.log.events() if event.kind in ("reply", "append") and not event.data["ok"]
               and event.data["service"] == service and event.data["sent_ns"] >= begin_ns
-              and not str(event.data["error"]).startswith(_PAUSE)]
+              and not str(event.data["error"]).startswith(_TIMEOUT_PREFIXES)]
     assert not errors, (f"{len(errors)} requests of {service}'s client ended with an error, the first with "
                         f"{errors[0].data['error']!r}")
     outages = context.judge.outages(service)

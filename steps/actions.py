@@ -1,5 +1,7 @@
-"""When: what is no single fault's own sentence (those are in ``fenceline.steps.faults``): waits, and faults of which
-something must be found out first, or of which there are several."""
+"""When steps that wait, compute the parameters of a fault, or combine several faults.
+
+Steps that inject exactly one fault are generated in ``fenceline.steps.faults``.
+"""
 
 from __future__ import annotations
 
@@ -13,14 +15,14 @@ from fenceline.model.event import is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.step_requirements import injects, needs
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.words import networks, phrase, when
+from fenceline.steps.patterns import networks, phrase, when
 
 
 @when(phrase(r"as many of the packets on the <network> are dropped as the cluster tolerates"))
 @needs("quorum")
 @injects("packet-drop")
 def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None:
-    """As harness/fenceline/model/totem.py says, for 15 s."""
+    """Drop the largest share of packets that Corosync is expected to tolerate for 15 s (see ``Totem``)."""
     share = Totem.of(context.cluster.topology).tolerated_loss_rate(15)
     context.progress(f"  {100 * share:.1f} % of the packets")
     for name in networks(context.cluster.topology, network):
@@ -33,18 +35,19 @@ def split_at_random(context: ScenarioContext, network: str, seed: str, seconds: 
     topology = context.cluster.topology
     context.faults.inject("partition", groups=shapes.random_groups(topology.cluster_nodes, int(seed)),
                         networks=networks(topology, network))
-    context.clock.sleep(float(seconds))  # so long it lasts
+    context.clock.sleep(float(seconds))
     context.faults.heal("partition")
 
 
 @when(phrase(r"the <network> of <node> is cut for <seconds>"))
 @injects("network-cut")
 def cut_for_a_while(context: ScenarioContext, network: str, node: str, seconds: str) -> None:
-    """As long as a bond takes to change over, or somebody to put the cable in again."""
+    """Cut the network briefly, as while a bond fails over or a cable is replugged."""
     cables = {"node": context.node(node), "networks": networks(context.cluster.topology, network)}
-    began = context.clock.now()
+    start_s = context.clock.now()
     context.faults.inject("network-cut", **cables)
-    context.clock.sleep(max(0.0, began + float(seconds) - context.clock.now()))  # its confirmation has taken some of it
+    # confirming the fault has used part of the time
+    context.clock.sleep(max(0.0, start_s + float(seconds) - context.clock.now()))
     context.faults.heal("network-cut", **cables)
 
 
@@ -68,15 +71,15 @@ def all_healed(context: ScenarioContext) -> None:
 
 @when("failed actions are cleaned up")
 def cleaned_up(context: ScenarioContext) -> None:
-    """By the cluster's own command, as who has mended a fencing device does: one that failed too often stays off."""
+    """Run the cluster's cleanup command. A fence device that has failed too often stays stopped until then."""
     context.cluster.waits.cleaned_up()
 
 
 @when(phrase(r"<other> has lost sight of <node> within <seconds>"))
 def lost_sight(context: ScenarioContext, other: str, node: str, seconds: str) -> None:
-    seer, seen = context.node(other), context.node(node)
-    context.await_event(lambda event: event.kind == "quorum" and event.node == seer
-                      and seen not in event.data["members"], float(seconds), f"{seer} to lose sight of {seen}")
+    observer, missing = context.node(other), context.node(node)
+    context.await_event(lambda event: event.kind == "quorum" and event.node == observer
+                      and missing not in event.data["members"], float(seconds), f"{observer} to lose sight of {missing}")
 
 
 @when(phrase(r"somebody is fenced within <seconds>"))
@@ -87,21 +90,25 @@ def somebody_is_fenced(context: ScenarioContext, seconds: str) -> None:
 
 @when(phrase(r'chaos of the profile "(?P<profile>[^"]+)" runs for <seconds>, seed (?P<seed>\d+)'))
 def chaos_runs(context: ScenarioContext, profile: str, seconds: str, seed: str) -> None:
-    """What is drawn of the profile from that seed is done, and healed; the schedule is in the run folder."""
+    """Generate a schedule from the profile and seed, run it, and heal its faults. The schedule is saved in the run
+    folder.
+    """
     run_chaos(context, profile, float(seconds), int(seed))
 
 
 @when(phrase(r'the fault "(?P<fault>[^"]+)" is healed'))
 def fault_is_healed(context: ScenarioContext, fault: str) -> None:
-    """Each of that name that is in force."""
+    """Heal every active fault with this name."""
     context.faults.heal_any([(fault, {})])
 
 
 @when(phrase(r'the fault "(?P<fault>[^"]+)" comes with (?P<parameters>\S+=.+|\'.+)'))
-def fault_comes(context: ScenarioContext, fault: str, parameters: str) -> None:
-    """One that no sentence of its own can say so: its parameters as for `fenceline fault inject`."""
-    given = dict(word.partition("=")[::2] for word in shlex.split(parameters))
-    context.faults.inject(fault, **resolve_roles(fault, given, context.node))
+def fault_is_injected(context: ScenarioContext, fault: str, parameters: str) -> None:
+    """Inject a fault with parameters written as for ``fenceline fault inject``, if none of its own steps can express
+    them.
+    """
+    arguments = dict(assignment.partition("=")[::2] for assignment in shlex.split(parameters))
+    context.faults.inject(fault, **resolve_roles(fault, arguments, context.node))
 
 
 @when(phrase(r"the cluster software is restarted on one node after the other, whole again within <seconds> each time"))
@@ -116,7 +123,7 @@ def software_restarted_one_by_one(context: ScenarioContext, seconds: str) -> Non
 def software_restarted_in_batches(context: ScenarioContext, count: str, seconds: str) -> None:
     members, size = tuple(context.cluster.topology.cluster_nodes), int(count)
     if not size:
-        raise FaultError("0 nodes at a time restart nobody: say 1 or more")
+        raise FaultError("the number of nodes to restart at a time must be 1 or more")
     for first in range(0, len(members), size):
         context.faults.inject("software-stop", nodes=members[first:first + size])
         context.faults.heal("software-stop", nodes=members[first:first + size])

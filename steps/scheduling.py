@@ -1,4 +1,4 @@
-"""When: any other When, at a moment: "200 ms after fencing starts: the power of the standby is cut"."""
+"""Steps that schedule another When step: "200 ms after fencing starts: the power of the standby is cut"."""
 
 from __future__ import annotations
 
@@ -10,42 +10,44 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.errors import FaultError
 from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.sweep_step import arm_sweep
-from fenceline.steps.words import given, phrase, when
+from fenceline.steps.patterns import given, phrase, when
 
 
-def step_for(scene: ScenarioContext, sentence: str) -> Callable[[], Any]:
-    """The When-step ``sentence`` as something to be called.
+def step_for(context: ScenarioContext, text: str) -> Callable[[], Any]:
+    """Return a function that runs the When step with the given text.
 
     Raises:
-        FaultError: nobody says so.
+        FaultError: If no step definition matches.
     """
-    for context in step_function_context_registry.values():
-        if context.type == "when" and context.parser.is_matching(sentence):
-            arguments = context.parser.parse_arguments(sentence) or {}
-            return lambda: context.step_func(scene, **arguments)
-    raise FaultError(f"no step says: When {sentence}")
+    for definition in step_function_context_registry.values():
+        if definition.type == "when" and definition.parser.is_matching(text):
+            arguments = definition.parser.parse_arguments(text) or {}
+            return lambda: definition.step_func(context, **arguments)
+    raise FaultError(f"no step matches: When {text}")
 
 
 @given(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<sentence>.+)"))
 @when(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<sentence>.+)"))
-def anchored(context: ScenarioContext, delay: str, moment: str, sentence: str) -> None:
+def after_moment(context: ScenarioContext, delay: str, moment: str, sentence: str) -> None:
     context.anchors.after(moment, int(delay) / 1000, step_for(context, sentence), f"{delay} ms after {moment}: {sentence}")
 
 
 @when(phrase(r"at every moment between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<sentence>.+)"))
 def at_every_moment(context: ScenarioContext, moment: str, later_moment: str, sentence: str) -> None:
-    """The scenario is played once without SENTENCE, and then again for each point of its course between the moments:
-    the same up to there, then SENTENCE. In virtual time only."""
+    """Run the scenario once without the inner step, and then once for each event of its trace between the two moments.
+
+    Each further run is identical up to that event, and then runs the inner step. This needs virtual time.
+    """
     at_moments(context, "0", moment, later_moment, sentence)
 
 
 @when(phrase(r"at (?P<count>\d+) moments between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<sentence>.+)"))
 def at_moments(context: ScenarioContext, count: str, moment: str, later_moment: str, sentence: str) -> None:
-    """Likewise, at so many of them, evenly spread."""
+    """Like ``at_every_moment``, but for ``count`` evenly spaced events."""
     arm_sweep(context, moment, later_moment, int(count), step_for(context, sentence),
         f"between {moment} and {later_moment}: {sentence}")
 
 
 @when(phrase(r"all that was to come has come within <seconds>"))
-def anchored_done(context: ScenarioContext, seconds: str) -> None:
+def scheduled_steps_have_run(context: ScenarioContext, seconds: str) -> None:
     context.anchors.wait(float(seconds))

@@ -1,4 +1,4 @@
-"""Given: a cluster that is up, whole and answering, and what the scenario expects of it."""
+"""Given steps: bring up a healthy cluster, and declare the violations and outages that the scenario expects."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from fenceline.core.errors import FaultError
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.documents import parse_yaml
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.words import given, phrase
+from fenceline.steps.patterns import given, phrase
 
 
 @given(phrase(r'the topology "(?P<topology>[^"]+)" is up and <service> is answering'))
@@ -28,20 +28,20 @@ def changed_topology_is_up(context: ScenarioContext, topology: str, service: str
 
 
 @given(phrase(r'the promise "(?P<promise>[^"]+)" is expected to break'))
-def expected_to_break(context: ScenarioContext, promise: str) -> None:
-    _expect_break(context, promise)
+def violation_expected(context: ScenarioContext, promise: str) -> None:
+    _expect_violation(context, promise)
 
 
 @given(phrase(r'the promise "(?P<promise>[^"]+)" may break, too'))
-def may_break(context: ScenarioContext, promise: str) -> None:
-    """What follows from a mistake now and then, by the order in which two machines come."""
-    _expect_break(context, promise, always=False)
+def violation_allowed(context: ScenarioContext, promise: str) -> None:
+    """Allow a violation that a seeded defect causes only in some runs, depending on timing."""
+    _expect_violation(context, promise, always=False)
 
 
-def _expect_break(context: ScenarioContext, promise: str, **how: bool) -> None:
+def _expect_violation(context: ScenarioContext, promise: str, **options: bool) -> None:
     if promise not in INVARIANTS:
         raise FaultError(INVARIANTS.unknown_message(promise))
-    context.run.log.record("scenario", None, "expect", {"break": promise, **how})
+    context.run.log.record("scenario", None, "expect", {"break": promise, **options})
 
 
 @given(phrase(r"an outage of <service> is expected: (?P<why>.+)"))

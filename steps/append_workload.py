@@ -1,24 +1,24 @@
-"""The ledger's sentences: records that a client wrote through the service, and whether they are there."""
+"""Steps of the append workload: a client writes numbered records through a service, and later reads them back."""
 
 from __future__ import annotations
 
 from fenceline.model.event import Event
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.then import assert_promise
-from fenceline.steps.words import phrase, then, when
+from fenceline.steps.assertions import assert_invariant
+from fenceline.steps.patterns import phrase, then, when
 
-_PROMISE = "no lost acknowledgement"
+_INVARIANT = "no lost acknowledgement"
 
 
 def _acknowledged(service: str, count: int):
-    """A predicate that is true at the ``count``-th acknowledgement that it meets, however often it meets one."""
-    seen: set[int] = set()
+    """Return a predicate that becomes true once it has seen ``count`` distinct acknowledged records."""
+    record_ids: set[int] = set()
 
-    def enough(event: Event) -> bool:
+    def has_enough(event: Event) -> bool:
         if event.kind == "append" and event.data["service"] == service and event.data["ok"]:
-            seen.add(event.data["id"])
-        return len(seen) >= count
-    return enough
+            record_ids.add(event.data["id"])
+        return len(record_ids) >= count
+    return has_enough
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> within <seconds>"))
@@ -28,21 +28,21 @@ def records_acknowledged(context: ScenarioContext, count: str, service: str, sec
 
 @then(phrase(r"(?P<count>\d+) more records are acknowledged by <service> within <seconds>"))
 def more_records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
-    since, enough = context.clock.now_ns(), _acknowledged(service, int(count))
-    # records from before the fault prove nothing of what came after it
-    context.from_now.expect_next_event(lambda event: event.kind == "append" and event.data["sent_ns"] > since and enough(event),
+    since_ns, has_enough = context.clock.now_ns(), _acknowledged(service, int(count))
+    # Records that were sent before this step prove nothing about the time after the fault.
+    context.from_now.expect_next_event(lambda event: event.kind == "append" and event.data["sent_ns"] > since_ns and has_enough(event),
                          float(seconds), f"{count} more acknowledged records of {service}")
 
 
 @then(phrase(r"no acknowledged record of <service> is lost"))
 def nothing_lost(context: ScenarioContext, service: str) -> None:
-    # the promise is about all that was written, also to the others
+    # The invariant covers the records of all services.
     for name in dict.fromkeys([service, *context.cluster.append_client.services]):
         context.cluster.append_client.read_back(name)
-    assert_promise(context, _PROMISE)
+    assert_invariant(context, _INVARIANT)
 
 
 @then(phrase(r"acknowledged records of <service> are lost"))
 def something_lost(context: ScenarioContext, service: str) -> None:
     context.cluster.append_client.read_back(service)
-    assert context.judge.is_violated(_PROMISE), f"{_PROMISE}: {context.judge.check(_PROMISE).reason}"
+    assert context.judge.is_violated(_INVARIANT), f"{_INVARIANT}: {context.judge.check(_INVARIANT).reason}"

@@ -1,29 +1,31 @@
-"""Then: what must be seen of services that real servers answer behind a director."""
+"""Then steps about services that real servers provide behind a director (a load balancer)."""
 
 from __future__ import annotations
 
 from fenceline.model.event import good_reply
 from fenceline.observe.client import PATIENCE
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.then import failed_reply, only_answered_by, relocates, stays
-from fenceline.steps.words import phrase, then
+from fenceline.steps.assertions import failed_reply, only_answered_by, relocates, stays
+from fenceline.steps.patterns import phrase, then
 
-#: So long (s) everybody's questions must be answered, each within the clients' patience.
-_ASKED_S = 1.0
+#: For this long, every request must be answered within the client timeout.
+_STABLE_S = 1.0
 
 
 @then(phrase(r"every client of <service> is answered again within <seconds>"))
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Those behind a router, too: for them an address may have moved without a word."""
-    took = context.since_fault.expect_quiet_period(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
-                                     float(seconds), _ASKED_S + PATIENCE, f"{service} to answer everybody")
-    context.progress(f"  every client of {service} that asked later than {took:.2f} s after the fault was answered")
+    """Assert that all clients get replies, including those behind a router, which may have missed the move of the VIP.
+    """
+    recovery_s = context.since_fault.expect_quiet_period(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
+                                     float(seconds), _STABLE_S + PATIENCE, f"{service} to answer every client")
+    context.progress(f"  every client of {service} that asked later than {recovery_s:.2f} s after the fault was answered")
 
 
 def _is_in_front(context: ScenarioContext, service: str, node: str) -> bool:
-    """Whether others than ``node`` answer for it: the real servers behind a director, the client of an NFS server."""
-    behind = context.cluster.topology.services[service].real_servers
-    return bool(behind) and node not in behind
+    """Return whether other machines answer on behalf of ``node``: a director's real servers, or an NFS server's client.
+    """
+    real_servers = context.cluster.topology.services[service].real_servers
+    return bool(real_servers) and node not in real_servers
 
 
 @then(phrase(r"only <node> answers for <service> during <seconds>"))

@@ -1,0 +1,80 @@
+"""The Then step that asserts that a service was not interrupted."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.core.errors import Undecided
+from fenceline.judge.exemptions.host_load import host_delay_s
+from fenceline.model.event import Event
+from fenceline.model.topology import Service
+from fenceline.scenario.context import ScenarioContext
+from fenceline.steps.assertions import failed_reply
+from fenceline.steps.patterns import phrase, then
+
+
+@then(phrase(r"<service> was not interrupted"))
+def not_interrupted(context: ScenarioContext, service: str) -> None:
+    """Assert that the service answers, and was not stopped, restarted, moved or unresponsive since the preceding When.
+
+    The result is undecided if the host starved the machines of CPU for most of the time that a client waited.
+    """
+    context.wait_for_fault_effects()
+    undecided_reason, events = None, context.run.log.events()
+    for at_ns, observation, waiting_since_ns in interruptions(context, service):
+        message = f"{service} was interrupted {(at_ns - context.moments.when_steps_start_ns) / 1e9:.1f} s after the fault: {observation}"
+        waited_s = (at_ns - waiting_since_ns) / 1e9
+        host_delay = host_delay_s(events, waiting_since_ns, at_ns)
+        assert host_delay > waited_s / 2, message
+        undecided_reason = undecided_reason or (f"{message}; but runnable machines waited for a CPU of the host for {host_delay:.1f} s of those {waited_s:.1f} s")
+    if undecided_reason:
+        raise Undecided(undecided_reason)
+    context.from_now.expect_reply(service)
+
+
+def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int, str, int]]:
+    """Yield each interruption of a service since the preceding When step.
+
+    Yields:
+        (time in ns, description, time in ns since which a client had been waiting).
+    """
+    topology, since_ns = context.cluster.topology, context.moments.when_steps_start_ns
+    settings = topology.services[service]
+    is_unanswered, serving_nodes = failed_reply(service, since_ns), set()
+    was_present: dict[tuple[str | None, str], bool] = {}
+    for event in context.run.log.events():
+        resource, is_change = _affected_resource(settings, event), False
+        if resource is not None:
+            # A standby that has just booted reports resources as absent that it never had. That is not a change.
+            is_change = not event.data.get("baseline") and (_is_present(event) or was_present.get((event.node, resource), True))
+            was_present[event.node, resource] = _is_present(event)
+        elif event.kind == "power.off" and event.t_ns < since_ns:
+            was_present |= {key: False for key in was_present if key[0] == event.node}
+        if event.t_ns < since_ns:
+            continue
+        if is_unanswered(event):
+            yield event.t_ns, f"a client got no answer ({event.data['error']})", event.data["sent_ns"]
+        elif event.kind == "reply" and event.data["service"] == service and event.data["ok"]:
+            serving_nodes.add(event.data["from"])
+            if len(serving_nodes) > 1 and settings.active == "one" and not settings.real_servers:
+                yield event.t_ns, f"answers came from {', '.join(sorted(map(str, serving_nodes)))}", event.t_ns
+        # certainly after the When, despite reporting delay
+        elif is_change and event.node in topology.service_nodes and event.t_ns - event.late_ns >= since_ns:
+            yield event.t_ns, f"{resource} {'began' if _is_present(event) else 'ended'} on {event.node}", event.t_ns
+
+
+def _affected_resource(settings: Service, event: Event) -> str | None:
+    """Return a description of the service's mount, VIP or application if the event is about it; otherwise None."""
+    if event.kind == "mount" and settings.filesystem and event.data["mountpoint"] == settings.filesystem.mountpoint:
+        return f"the mount of {settings.filesystem.mountpoint}"
+    if event.kind == "address" and settings.vip and event.data["ip"] == str(settings.vip.address):
+        return f"the address {settings.vip.address}"
+    # A proxy runs on every director, so its restart on a standby interrupts no client.
+    if event.kind == "listen" and settings.daemon and not settings.real_servers and (
+            event.data["port"] == settings.daemon.port):
+        return f"the daemon on port {settings.daemon.port}"
+    return None
+
+
+def _is_present(event: Event) -> bool:
+    return bool(event.data["mounted"] if event.kind == "mount" else event.data["present"])

@@ -1,0 +1,147 @@
+"""Building blocks for step definitions: common placeholders, and the ``given``, ``when`` and ``then`` decorators."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import re
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import pytest_bdd
+from pytest_bdd import parsers
+
+from fenceline.core.errors import FaultError
+from fenceline.faults import FAULTS
+from fenceline.judge.registry import INVARIANTS
+from fenceline.model.topology import Topology
+from fenceline.scenario.anchors import anchor_predicate
+from fenceline.scenario.feature_checks import readable_pattern
+
+#: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
+NODE = (r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?|the node that serves \"[^\"]+\" now"
+        r"|(?:the member with the connection to )?(?:the )?node \"?[A-Za-z0-9-]+\"?)")
+NUMBER = r"\d+(?:\.\d+)?"
+SECONDS = rf"(?P<seconds>{NUMBER}) seconds?"
+SERVICE = r'"(?P<service>[^"]+)"'
+#: All networks of a role, or one by its name: "heartbeat network", "network \"ring-a\"".
+NETWORK = r'(?P<network>(?:heartbeat|service|storage|management) network|network "[^"]+")'
+_PLACEHOLDERS = {
+    "node": NODE, "other": NODE.replace("?P<node>", "?P<other>"), "seconds": SECONDS, "service": SERVICE,
+    "daemon": r'"(?P<daemon>[^"]+)"', "network": NETWORK}
+
+
+def placeholder_pattern(placeholder: str) -> str:
+    """Return the regular expression of one of the placeholders of ``phrase``, with its group named NAME."""
+    return _PLACEHOLDERS[placeholder].replace(f"?P<{placeholder}>", "?P<NAME>")
+
+
+def phrase(text: str) -> parsers.re:
+    """Return the parser for a step.
+
+    ``text`` is a regular expression that may contain the placeholders <node>, <other> (a second node), <seconds>,
+    <service>, <daemon> and <network>. Each becomes a group, and thus a parameter of the step function, of that name.
+    """
+    for placeholder, pattern in _PLACEHOLDERS.items():
+        text = text.replace(f"<{placeholder}>", pattern)
+    return parsers.re(text + "$")
+
+
+def display_pattern(pattern: str) -> str:
+    """Return a step's regular expression as documentation shows it."""
+    for placeholder_regex, name in ((NODE, "NODE"), (NODE.replace("?P<node>", "?P<other>"), "OTHER-NODE"),
+                        (SECONDS, "N seconds"), (SERVICE, '"SERVICE"'), (NETWORK, "NETWORK")):
+        pattern = pattern.replace(placeholder_regex, name)
+    return readable_pattern(pattern)
+
+
+@functools.cache
+def _with_context_fixture(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap a step function so that its first parameter receives the scenario context.
+
+    pytest-bdd passes fixtures by parameter name, in a namespace that all plug-ins and the user's project share. The
+    fixture therefore has a prefixed name, which step functions need not repeat.
+    """
+    signature = inspect.signature(function)
+    context, *others = signature.parameters.values()
+
+    @functools.wraps(function)
+    def step(fenceline_scene: Any, *args: Any, **kwargs: Any) -> Any:
+        return function(fenceline_scene, *args, **kwargs)
+
+    step.__signature__ = signature.replace(parameters=[context.replace(name="fenceline_scene"), *others])
+    return step
+
+
+def check_arguments(context: Any, arguments: Mapping[str, str]) -> None:
+    """Check that everything that a step's arguments name exists. Arguments are recognised by their group names.
+
+    Raises:
+        FencelineError: If something does not exist. The message lists the alternatives.
+    """
+    topology = context.cluster.topology
+    for name, text in arguments.items():
+        if name in ("node", "other"):
+            context.node(text)
+        elif name == "network":
+            networks(topology, text)
+        elif name == "service" and text not in topology.services:
+            raise FaultError(f"{topology.name} has no service {text!r}; there are {', '.join(topology.services)}")
+        elif name == "promise" and text not in INVARIANTS:
+            raise FaultError(INVARIANTS.unknown_message(text))
+        elif name == "fault" and text not in FAULTS:
+            raise FaultError(FAULTS.unknown_message(text))
+        elif name in ("moment", "later_moment"):
+            anchor_predicate(text, context.node)
+
+
+def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mapping[str, str]], None]:
+    """Return the argument check for a step.
+
+    It skips groups that have the name of a standard placeholder but another pattern, since they may mean anything.
+    """
+    text = pattern.regex.pattern if isinstance(pattern, parsers.re) else ""
+    custom = {name for name, standard in _PLACEHOLDERS.items() if standard not in text}
+    return lambda context, arguments: check_arguments(
+        context, {name: value for name, value in arguments.items() if name not in custom})
+
+
+def _step(keyword: str, pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+    def register(function: Callable[..., Any]) -> Callable[..., Any]:
+        if isinstance(pattern, parsers.re):
+            pattern.display = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
+        if not hasattr(function, "understand"):
+            function.understand = _argument_checker(pattern)
+        pytest_bdd.step(pattern, keyword, stacklevel=2)(_with_context_fixture(function))
+        return function
+    return register
+
+
+def given(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+    """Like ``pytest_bdd.given``, for a function whose first parameter is the ``ScenarioContext``."""
+    return _step("given", pattern)
+
+
+def when(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+    """Like ``pytest_bdd.when``, for a function whose first parameter is the ``ScenarioContext``."""
+    return _step("when", pattern)
+
+
+def then(pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+    """Like ``pytest_bdd.then``, for a function whose first parameter is the ``ScenarioContext``."""
+    return _step("then", pattern)
+
+
+def networks(topology: Topology, text: str) -> tuple[str, ...]:
+    """Return the networks that a step names, by role ("heartbeat network") or by name ('network "ring-a"').
+
+    Raises:
+        FaultError: If there are none.
+    """
+    named = re.fullmatch(r'network "([^"]+)"', text)
+    matching = tuple(network for network in topology.networks if network == named[1]) if named else (
+        topology.networks_with(text.removesuffix(" network")))
+    if not matching:
+        known = ", ".join(f"{network} ({settings.role})" for network, settings in topology.networks.items())
+        raise FaultError(f"{topology.name} has no {text}; its networks are {known}")
+    return matching
