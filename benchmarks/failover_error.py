@@ -53,7 +53,7 @@ def main() -> int:
     return int(found["p95"] > AIM or found["outside_bound"] > 0 or found["missed"] > 0)
 
 
-def measure(count: int, seed: int, cluster: str | None = None) -> list[calibration.Compared]:
+def measure(count: int, seed: int, cluster: str | None = None) -> list[calibration.Comparison]:
     """``count`` known outages and what was reported of each."""
     with contextlib.ExitStack() as stack:
         log, fabric, topology = stack.enter_context(_cluster(cluster) if cluster else _plain())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.model.event import good_reply
-from fenceline.observe.client import PATIENCE
+from fenceline.observe.client import PROBE_TIMEOUT_S
 from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.assertions import failed_reply, only_answered_by, relocates, stays
 from fenceline.steps.patterns import phrase, then
@@ -17,7 +17,7 @@ def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that all clients get replies, including those behind a router, which may have missed the move of the VIP.
     """
     recovery_s = context.since_fault.expect_quiet_period(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
-                                     float(seconds), _STABLE_S + PATIENCE, f"{service} to answer every client")
+                                     float(seconds), _STABLE_S + PROBE_TIMEOUT_S, f"{service} to answer every client")
     context.progress(f"  every client of {service} that asked later than {recovery_s:.2f} s after the fault was answered")
 
 

@@ -72,9 +72,9 @@ def test_the_client_mounts_the_address_and_keeps_a_ledger_there():
 
 
 def test_the_client_is_asked_and_not_the_address():
-    assert [target.where for target in all_targets(TOPOLOGY)["nfs"]] == [("192.168.72.71", 80)]
+    assert [target.endpoint for target in all_targets(TOPOLOGY)["nfs"]] == [("192.168.72.71", 80)]
     assert TOPOLOGY.services["nfs"].daemon.port == 2049
-    assert [target.where for target in all_targets(load_topology("web-iscsi"))["web"]] == [("192.168.98.244", 80)]
+    assert [target.endpoint for target in all_targets(load_topology("web-iscsi"))["web"]] == [("192.168.98.244", 80)]
     assert "client" in capabilities_of(TOPOLOGY) and "client" not in capabilities_of(load_topology("web-iscsi"))
 
 

@@ -15,8 +15,8 @@ from types import SimpleNamespace as Thing
 import pytest
 
 from fenceline.guest.ledger import Ledger, answer
-from fenceline.observe.ledger import LedgerClient
-from fenceline.observe.ledger_http import parse_record, parse_records
+from fenceline.observe.append_client import AppendClient
+from fenceline.observe.http_writer import parse_record, parse_records
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from tests.clocks import PATIENCE, eventually
@@ -124,12 +124,12 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
                                str(tmp_path / "pid"), "1", "0"])
     log = EventLog()
     loop = ObserverLoop(log)
-    assert LedgerClient(_Host(), logs.topology(), log, loop).services == ()  # nginx is none
+    assert AppendClient(_Host(), logs.topology(), log, loop).services == ()  # nginx is none
     daemon_settings = Thing(port=port, is_ledger=True)
     service = Thing(vip=Thing(address="127.0.0.1"), daemon=daemon_settings, protocol="http", question=None,
                     asked_every=None, port=port,
                     active="one", client=None, is_ledger=True)
-    client = LedgerClient(_Host(), Thing(services={"web": service}, nodes={"rs-01": 1}), log, loop)
+    client = AppendClient(_Host(), Thing(services={"web": service}, nodes={"rs-01": 1}), log, loop)
     try:
         eventually((tmp_path / "pid").exists, "the daemon to begin")
         assert Path(f"/proc/{daemon.pid}/comm").read_text() == "ledger\n"  # the name by which a fault finds it

@@ -13,7 +13,7 @@ from fenceline.judge.timeline.history import resource_key
 from fenceline.judge.instances import exclusive_ports
 from fenceline.model.declared_daemons import declare
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, dump_topology, load_topology, parse_topology
-from fenceline.observe.askers import ASKERS
+from fenceline.observe.probers import PROBERS
 from tests.model.sample import raw
 
 REDIS = {"kind": "resource", "agent": "systemd:redis-server", "port": 6379, "ask": {"redis": "PING"},
@@ -37,7 +37,7 @@ def test_a_daemon_in_a_topology_needs_no_python():
 def test_every_way_of_asking_has_an_asker():
     ways = {"http": "/", "tcp": "", "mysql": "select 1", "pgsql": "select 1", "redis": "PING",
             "command": "true"}
-    assert set(ways) == set(ASKERS)
+    assert set(ways) == set(PROBERS)
     for way, question in ways.items():
         assert with_redis({"ask": {way: question}}).services["web"].protocol == way
     with pytest.raises(TopologyError, match="ask"):

@@ -22,7 +22,7 @@ def log(tmp_path):
 @pytest.fixture
 def loop(log, monkeypatch):
     """By the host's clock: that a busy host keeps it waiting is no matter of who uses it."""
-    monkeypatch.setattr("fenceline.observe.loop.STALL", math.inf)
+    monkeypatch.setattr("fenceline.observe.loop.STALL_S", math.inf)
     made = ObserverLoop(log)
     yield made
     made.stop()

@@ -11,8 +11,8 @@ import pytest
 
 from benchmarks.failover_error import AIM, measure
 from fenceline.observe import calibration
-from fenceline.observe.calibration import Compared, KnownOutage, compare, inject, lengths_and_pauses, summary
-from fenceline.observe.client import ClientObserver, _Question
+from fenceline.observe.calibration import Comparison, KnownOutage, compare, inject, lengths_and_pauses, summary
+from fenceline.observe.client import ClientObserver, _Probe
 from fenceline.observe.dialogue import Answer
 from tests.judge.logs import VIP, A, Log, ns, topology
 
@@ -22,22 +22,22 @@ def known(begin: float, end: float) -> KnownOutage:
 
 
 def test_a_known_outage_is_found_and_its_error_told():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 6).good(6, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
     found, = compare([known(3.99, 5.99)], log.events, log.topology)
     assert found.error == pytest.approx(0.02, abs=0.001)
     assert found.within_bound
-    assert found.service_time == pytest.approx(0.004) and found.own_error == pytest.approx(0.016, abs=0.001)
+    assert found.service_time == pytest.approx(0.004) and found.measurement_error == pytest.approx(0.016, abs=0.001)
     assert summary([found])["own_p95"] == pytest.approx(0.016, abs=0.001)
 
 
 def test_an_answer_that_was_asked_for_before_the_end_is_the_measurements_own_time():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 5.9).request(5.98, 0.4, True, A).good(6.4, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 5.9).request(5.98, 0.4, True, A).good(6.4, 9, A)
     found, = compare([known(3.99, 5.99)], log.events, log.topology)
-    assert found.service_time == 0 and found.own_error == found.error
+    assert found.service_time == 0 and found.measurement_error == found.error
 
 
 def test_what_a_question_had_waited_before_the_packets_were_dropped_is_the_services_time():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 6).good(6, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
     found, = compare([known(4.02, 6)], log.events, log.topology)
     first_in_vain = min(event.data["sent_ns"] for event in log.events if event.kind == "reply" and not event.data["ok"])
     assert first_in_vain < ns(4.02)
@@ -52,10 +52,10 @@ def test_an_outage_that_was_not_reported_is_missed():
 
 
 def test_an_error_beyond_the_bound_is_told():
-    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad_sectors(4, 6).good(6, 9, A)
+    log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
     found, = compare([known(4.5, 5.5)], log.events, log.topology)
     assert not found.within_bound
-    figures = summary([found, Compared(known(3.99, 5.99), found.reported)])
+    figures = summary([found, Comparison(known(3.99, 5.99), found.reported)])
     assert (figures["n"], figures["missed"], figures["outside_bound"]) == (2, 0, 1)
     assert figures["max"] == pytest.approx(1.02, abs=0.001)
 
@@ -72,12 +72,12 @@ class Net:
     def __init__(self, world) -> None:
         self.world, self.chance, self.is_cut = world, random.Random(3), False
         self.client = ClientObserver(SimpleNamespace(tcp_socket=None), topology(), world.log, world.loop)
-        self.client._ask = self.ask
+        self.client._start_probe = self.ask
 
     def cut(self, address):
         return self._set(True)
 
-    def mend(self, address):
+    def restore(self, address):
         return self._set(False)
 
     def _set(self, is_cut):
@@ -85,15 +85,15 @@ class Net:
         return before, self.world.clock.now_ns()
 
     def ask(self, target):
-        asked = _Question(target, SimpleNamespace(close=lambda: None), None, self.world.clock.now_ns())
-        self.client._asked[target].append(asked)
+        asked = _Probe(target, SimpleNamespace(close=lambda: None), None, self.world.clock.now_ns())
+        self.client._open_probes[target].append(asked)
 
         def connected():
             asked.connected = True
             self.carry(0.2, lambda: self.world.loop.later(self.chance.uniform(0.0003, 0.001), answered))
 
         def answered():
-            self.carry(0.2, lambda: asked in self.client._asked[target] and self.client._finish(asked, Answer(True, A)))
+            self.carry(0.2, lambda: asked in self.client._open_probes[target] and self.client._finish(asked, Answer(True, A)))
         self.carry(1.0, connected)
 
     def carry(self, again, there):

@@ -14,7 +14,7 @@ from fenceline.core.errors import Timeout
 from fenceline.observe import client as client_module
 from fenceline.observe import targets
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
-from fenceline.observe.dialogue import Answer, Reply
+from fenceline.observe.dialogue import Answer, HttpResponse
 from tests.clocks import PATIENCE
 
 
@@ -119,7 +119,7 @@ def silent(world, kind, connected=True, asked_every=None, asked=lambda question:
     observer = kind(Thing(tcp_socket=NoSocket), about, world.log, world.loop)
 
     def ask(target):
-        question = client_module._Question(target, NoSocket(), None, world.clock.now_ns())
+        question = client_module._Probe(target, NoSocket(), None, world.clock.now_ns())
         question.connected = connected
         observer._asked[target].append(question)
         asked(question)
@@ -312,20 +312,20 @@ def test_wait_answering_does_not_take_an_old_answer(log, loop, server):
 
 def test_the_parser_takes_bytes_as_they_come():
     raw = b"HTTP/1.1 200 OK\r\nX-Node:  n2 \r\nContent-Length: 3\r\n\r\nabc"
-    reply = Reply()
+    reply = HttpResponse()
     assert [reply.feed(raw[index:index + 1]) for index in range(len(raw))][-1] == (200, "n2")
-    assert Reply().feed(b"HTTP/1.0 200 OK\r\n\r\n") == (200, None)
+    assert HttpResponse().feed(b"HTTP/1.0 200 OK\r\n\r\n") == (200, None)
 
 
 @pytest.mark.parametrize("raw", [
     b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nX-Node: n1\r\n\r\n2\r\nok\r\n0\r\n\r\n",
     b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nX-Node: n1\r\nContent-Length: 0\r\n\r\n"])
 def test_the_parser_knows_what_a_server_may_say(raw):
-    assert Reply().feed(raw) == (200, "n1")
+    assert HttpResponse().feed(raw) == (200, "n1")
 
 
 def test_of_a_large_answer_a_part_is_enough():
-    reply = Reply(largest=3)
+    reply = HttpResponse(max_bytes=3)
     assert reply.feed(b"HTTP/1.0 200 OK\r\nContent-Length: 10\r\n\r\nab") is None
     assert reply.feed(b"cd") == (200, None) and reply.body == b"abcd"
 
@@ -339,7 +339,7 @@ def test_of_a_large_answer_a_part_is_enough():
     (b"HTTP/1.1 200 OK\r\n", "the connection was closed before the headers were complete"),
     (b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", "the connection was closed after 2 of 3 bytes")])
 def test_the_parser_goes_red(raw, said):
-    reply = Reply()
+    reply = HttpResponse()
     with pytest.raises(ValueError, match=said):
         if reply.feed(raw) is None:
             reply.feed(b"")

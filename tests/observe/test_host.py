@@ -49,7 +49,7 @@ def test_between_two_looks():
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this kernel counts no waits")
 def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
     """Two that never rest, on one CPU: each waits half of the time; one that sleeps waits for nothing."""
-    monkeypatch.setattr(host, "INTERVAL", 0.3)
+    monkeypatch.setattr(host, "SAMPLE_INTERVAL_S", 0.3)
     cpu = min(os.sched_getaffinity(0))
     busy = [subprocess.Popen([sys.executable, "-c", f"import os; os.sched_setaffinity(0, [{cpu}])\nwhile True: pass"])
             for _ in range(2)]
@@ -70,7 +70,7 @@ def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
 
 
 def test_nothing_is_told_where_nothing_waits(monkeypatch):
-    monkeypatch.setattr(host, "INTERVAL", 0.01)
+    monkeypatch.setattr(host, "SAMPLE_INTERVAL_S", 0.01)
     looked = threading.Event()
     looks = []
 

@@ -50,7 +50,7 @@ def test_a_disk_that_takes_nothing_any_more_ends_the_log(tmp_path, monkeypatch):
             return len(raw)  # its file is closed by then
         return write(fd, raw)
     log = EventLog(tmp_path / "events.jsonl")
-    monkeypatch.setattr("fenceline.observe.log_file._DRAIN_S", 0.1)
+    monkeypatch.setattr("fenceline.observe.log_file._DRAIN_TIMEOUT_S", 0.1)
     monkeypatch.setattr("fenceline.observe.log_file.os.write", stuck)
     log.record("guest", "n1", "listen", {"port": 80, "present": True})
     assert [event.kind for event in log.seal()] == ["broken"]

@@ -18,9 +18,9 @@ from fenceline.core.errors import Timeout
 from fenceline.model.daemon import RECORDS_TABLE
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.dialogue import Answer
-from fenceline.observe.ledger import LedgerClient
-from fenceline.observe.ledger_sql import SqlWriter, open_connection
-from fenceline.observe.mysql import SqlDialogue, packet
+from fenceline.observe.append_client import AppendClient
+from fenceline.observe.sql_writer import SqlWriter, open_connection
+from fenceline.observe.mysql import MysqlDialogue, packet
 from tests.clocks import PATIENCE
 
 # recorded on node1 of mysql-iscsi
@@ -52,7 +52,7 @@ def hold(dialogue, raw, step):
 
 @pytest.mark.parametrize("step", [1, 3, 1000])
 def test_a_whole_dialogue(step):
-    dialogue = SqlDialogue("mysql")
+    dialogue = MysqlDialogue("mysql")
     login, answer = hold(dialogue, GREETING, step)
     assert answer is None and login[:4] == struct.pack("<I", len(login) - 4 | 1 << 24) and b"fenceline\0\0" in login
     assert hold(dialogue, OK, step) == (packet(0, b"\x03SELECT @@hostname"), None)
@@ -64,7 +64,7 @@ def test_a_whole_dialogue(step):
     ([GREETING, DENIED], "error 1045: Access denied for user 'nobody'@'127.0.0.1' (using password: NO)"),
     ([GREETING, OK, BAD_SQL], "error 1054: Unknown column 'nothing' in 'SELECT'")])
 def test_what_the_server_says_no_to(parts, error):
-    dialogue = SqlDialogue("mysql")
+    dialogue = MysqlDialogue("mysql")
     assert [dialogue.feed(part) for part in parts][-1] == Answer(False, error=error)
 
 
@@ -77,7 +77,7 @@ def test_what_the_server_says_no_to(parts, error):
     ([GREETING, packet(2, b"\xfeother_plugin\0")], "not answered by OK"),
     ([GREETING, OK, HOSTNAME[:-20] + packet(4, b"\x09short")], "not an answer|closed|too long")])
 def test_what_is_no_answer(parts, words):
-    dialogue = SqlDialogue("mysql")
+    dialogue = MysqlDialogue("mysql")
     with pytest.raises(ValueError, match=words):
         for part in [*parts, b""]:
             assert not isinstance(dialogue.feed(part), Answer)
@@ -195,7 +195,7 @@ def appends(log, ok):
 
 
 def test_rows_are_committed_and_read_back(log, loop, database):
-    client = LedgerClient(_Host(), topology(database.port), log, loop)
+    client = AppendClient(_Host(), topology(database.port), log, loop)
     assert client.services == ("mysql",)
     client.start()
     try:
@@ -215,8 +215,8 @@ def test_rows_are_committed_and_read_back(log, loop, database):
 
 
 def test_a_silent_database_is_given_up_and_left(log, loop, database, monkeypatch):
-    monkeypatch.setattr("fenceline.observe.ledger_sql.PATIENCE", 0.5)
-    client = LedgerClient(_Host(), topology(database.port), log, loop)
+    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 0.5)
+    client = AppendClient(_Host(), topology(database.port), log, loop)
     client.start()
     try:
         log.wait_for(lambda event: event.kind == "append" and event.data["ok"], PATIENCE, "a row")
@@ -231,8 +231,8 @@ def test_a_silent_database_is_given_up_and_left(log, loop, database, monkeypatch
 
 
 def test_the_end_does_not_wait_for_a_silent_database(log, loop, database, monkeypatch):
-    monkeypatch.setattr("fenceline.observe.ledger_sql.PATIENCE", 2 * PATIENCE)
-    client = LedgerClient(_Host(), topology(database.port), log, loop)
+    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 2 * PATIENCE)
+    client = AppendClient(_Host(), topology(database.port), log, loop)
     client.start()
     try:
         log.wait_for(lambda event: event.kind == "append" and event.data["ok"], PATIENCE, "a row")
@@ -245,7 +245,7 @@ def test_the_end_does_not_wait_for_a_silent_database(log, loop, database, monkey
 
 def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, monkeypatch):
     """Its late connection wrote on beside the next start's."""
-    monkeypatch.setattr("fenceline.observe.ledger_sql.PATIENCE", 0.1)
+    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 0.1)
     trying, go_on, made, ended = threading.Event(), threading.Event(), [], []
 
     def connect(within):

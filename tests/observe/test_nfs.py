@@ -141,10 +141,10 @@ def test_a_handle_of_another_kind_does_not_tell_its_export():
 def test_an_export_is_told_by_its_name():
     topology, log = load_topology("web-nfs-heartbeat"), EventLog()
     observer = WriteObserver(None, topology, log, ObserverLoop(log))
-    assert observer._written(segment(WRITE)) == ["htdoc"]
+    assert observer._disks_written(segment(WRITE)) == ["htdoc"]
     at = WRITE.index(bytes.fromhex("0000001001000101")) + 8
     stranger = WRITE[:at] + (9).to_bytes(4, "little") + WRITE[at + 4:]
-    assert observer._written(segment(stranger, 1000 + len(WRITE))) == ["export-9"]
+    assert observer._disks_written(segment(stranger, 1000 + len(WRITE))) == ["export-9"]
 
 
 def test_two_writers_of_one_export_are_found():

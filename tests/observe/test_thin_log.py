@@ -13,7 +13,7 @@ from fenceline.judge import build_history, judge; from fenceline.judge.timeline 
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.observe.thin_log import APART_NS, AROUND_NS, ThinLog
+from fenceline.observe.thin_log import SAMPLE_INTERVAL_NS, KEEP_AROUND_NS, ThinLog
 from tests.clocks import PATIENCE
 from tests.judge import logs
 
@@ -74,9 +74,9 @@ def test_what_is_repeated_far_from_anything_is_left_out():
     kept = log.seal()
     assert len(kept) < len(full) / 5
     said = [event for event in kept if event.kind == "quiet"]
-    assert len(kept) - len(said) + log.left_out + len(log._held) == len(full) and said
+    assert len(kept) - len(said) + log.dropped + len(log._held) == len(full) and said
     quiet = [event for event in kept if logs.ns(100) < event.t_ns < logs.ns(160) and event.kind == "reply"]
-    assert len(quiet) <= 60e9 / APART_NS
+    assert len(quiet) <= 60e9 / SAMPLE_INTERVAL_NS
 
 
 def test_a_quiet_hour_is_as_good_as_nothing_also_on_a_busy_host():
@@ -126,7 +126,7 @@ def test_everything_around_what_happens_is_there():
     full = night()
     kept = set(map(id, thin_night()))
     for at in (logs.ns(60), logs.ns(183)):
-        near = [event for event in full if at - AROUND_NS <= event.t_ns <= at + AROUND_NS]
+        near = [event for event in full if at - KEEP_AROUND_NS <= event.t_ns <= at + KEEP_AROUND_NS]
         assert near and all(id(event) in kept for event in near)
 
 

@@ -11,10 +11,10 @@ from fenceline.observe.timed import TimedObserver
 
 class Looking(TimedObserver):
     interval = 0.2
-    calm = ((60.0, 5.0), (10.0, 1.0))
+    idle_intervals = ((60.0, 5.0), (10.0, 1.0))
     turns = 0
 
-    def _turn(self) -> None:
+    def _tick(self) -> None:
         self.turns += 1
 
 

@@ -60,12 +60,12 @@ def test_the_question_is_one_that_scapy_understands():
 def test_only_news_is_logged():
     throttle, ms = Throttle(), 1_000_000
     one, two = ArpClaim(VIP, MAC, "reply"), ArpClaim(VIP, "52:54:00:fe:01:0c", "reply")
-    assert [throttle.is_news(one, t * ms) for t in (0, 200, 400, 999, 1000, 1200)] == [
+    assert [throttle.should_log(one, t * ms) for t in (0, 200, 400, 999, 1000, 1200)] == [
         True, False, False, False, True, False]
-    assert throttle.is_news(two, 1300 * ms)
-    assert throttle.is_news(one, 1310 * ms)  # two owners: each time the other speaks
-    assert throttle.is_news(ArpClaim(VIP, MAC, "gratuitous"), 1320 * ms)
-    assert not throttle.is_news(ArpClaim(VIP, MAC, "gratuitous"), 1330 * ms)
+    assert throttle.should_log(two, 1300 * ms)
+    assert throttle.should_log(one, 1310 * ms)  # two owners: each time the other speaks
+    assert throttle.should_log(ArpClaim(VIP, MAC, "gratuitous"), 1320 * ms)
+    assert not throttle.should_log(ArpClaim(VIP, MAC, "gratuitous"), 1330 * ms)
 
 
 def test_kernel_stamps_become_monotonic():

@@ -14,7 +14,7 @@ from fenceline.machines.network.tcp_stream import Segment, dissect
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from fenceline.observe.writes import Gatherer, WriteObserver
+from fenceline.observe.writes import WriteBatcher, WriteObserver
 from fenceline.storage.iscsi.wire import HEADER, Stream
 from tests.clocks import FakeClock
 
@@ -98,7 +98,7 @@ def test_frames_are_dissected_without_their_padding():
 
 
 def test_the_first_write_is_told_at_once_and_the_rest_together():
-    gatherer = Gatherer()
+    gatherer = WriteBatcher()
     first = gatherer.add("a", "www", 10**9)
     assert first is not None and first.count == 1
     assert gatherer.add("a", "www", 10**9 + 5 * MS) is None
@@ -143,5 +143,5 @@ def test_the_kernel_hands_over_what_goes_to_the_ports_and_nothing_else(ports):
 def test_only_in_virtual_time_a_write_is_told_without_an_error(clock, late):
     log = EventLog(clock=clock)
     observer = WriteObserver(SimpleNamespace(), load_topology("web-iscsi"), log, SimpleNamespace())
-    observer._tell("rs-01", "www", SimpleNamespace(count=3, first_ns=6 * MS, last_ns=10 * MS))
+    observer._record("rs-01", "www", SimpleNamespace(count=3, first_ns=6 * MS, last_ns=10 * MS))
     assert log.events()[0].late_ns == late

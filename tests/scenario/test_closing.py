@@ -226,7 +226,7 @@ def test_a_run_that_is_decided_does_not(log, why):
 
 
 def test_what_is_open_before_is_no_reason():
-    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad_sectors(5, 8, took=.001)
+    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=.001)
     assert reason_to_skip_recovery(log.events, topology()) is None
 
 
@@ -427,7 +427,7 @@ def ending(stage, monkeypatch):
 def test_a_scenario_that_came_to_its_end(stage, ending):
     stage.finish(None)
     assert ending == ["settled", "look back", "whole", "settled", "read back"]
-    assert stage.pool._is_whole
+    assert stage.pool._is_complete
 
 
 @pytest.mark.parametrize("error", [AssertionError("too late"), Undecided("put it earlier")])
@@ -435,7 +435,7 @@ def test_a_then_that_failed_does_not_end_the_log_before_all_is_decided(stage, en
     stage.finish(error)
     assert ending == ["settled", "look back"]
     assert kinds("whole") == [{"skipped": "the scenario did not come to its end"}]
-    assert not stage.pool._is_whole
+    assert not stage.pool._is_complete
 
 
 @pytest.mark.parametrize("error", [FaultError("no effect"), ZeroDivisionError()])
@@ -460,7 +460,7 @@ def test_a_run_that_is_decided_is_not_healed(stage, ending, monkeypatch, kinds):
 def test_a_cluster_that_is_not_whole_is_not_read_again(stage, ending, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: False)
     assert stage.finish(None).verdict is not Verdict.PASS
-    assert ending == ["settled", "look back"] and not stage.pool._is_whole
+    assert ending == ["settled", "look back"] and not stage.pool._is_complete
 
 
 def test_a_mistake_of_ours_at_the_end_makes_the_run_broken_and_costs_no_verdict(stage, ending, monkeypatch, kinds):

@@ -35,7 +35,7 @@ from fenceline.model.topology import Topology
 from fenceline.observe.capture import Capture
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
 from fenceline.observe.host import HostObserver
-from fenceline.observe.ledger import LedgerClient
+from fenceline.observe.append_client import AppendClient
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.wire import WireObserver
@@ -153,7 +153,7 @@ class Cluster:
         writes = WriteObserver(self.fabric, topology, self.log, self.loop)
         self.capture = Capture(self.fabric, topology)
         self._undo.callback(self._stop_capture)
-        self.append_client = LedgerClient(self.fabric, topology, self.log, self.loop)
+        self.append_client = AppendClient(self.fabric, topology, self.log, self.loop)
         host = HostObserver(lambda: {node: machine.processes() for node, machine in self.machines.items()}, self.log)
         for observer in (self.client, self.routed_client, wire, writes, self.append_client, host):
             observer.start()

@@ -1,30 +1,30 @@
-"""The numbers of the records that a client writes to one service, and the event that each ends with."""
+"""Record numbers and ``append`` events of the append workload."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Set
 
 from fenceline.observe.log import EventLog
-from fenceline.observe.targets import Target, told
+from fenceline.observe.targets import Target, target_fields
 
-INTERVAL = 0.050  # s between an answer and the next record at least
-PATIENCE = 2.0  # s that an answer may take
+APPEND_INTERVAL_S = 0.050  # the shortest time between a reply and the next append
+APPEND_TIMEOUT_S = 2.0  # the time that a reply may take
 
 
-class Appends:
-    """The records that are written at ``target``; ``numbers`` are the service's, whichever of its nodes is asked."""
+class AppendRecorder:
+    """Numbers and records the appends to ``target``. All targets of a service share the iterator ``numbers``."""
 
     def __init__(self, target: Target, numbers: Iterator[int], log: EventLog, nodes: Set[str]) -> None:
         self._target, self._numbers, self._log, self._nodes = target, numbers, log, nodes
 
-    def next(self) -> int:
-        """A number that was never used."""
+    def next_number(self) -> int:
+        """Return an unused record number."""
         return next(self._numbers)
 
-    def ended(self, number: int, sent_ns: int, ok: bool = False, node: str | None = None,
+    def record_result(self, number: int, sent_ns: int, ok: bool = False, node: str | None = None,
               error: str | None = None) -> None:
-        """Record ``number``, sent at ``sent_ns``, was acknowledged by ``node``, or was not because of ``error``."""
-        known = node if node in self._nodes else None
-        self._log.record("client", known, "append", {
-            "service": self._target.service, "id": number, "ok": ok, "sent_ns": sent_ns, "from": known,
-            "error": error} | told(self._target))
+        """Log that record ``number``, sent at ``sent_ns``, was acknowledged by ``node`` or failed with ``error``."""
+        known_node = node if node in self._nodes else None
+        self._log.record("client", known_node, "append", {
+            "service": self._target.service, "id": number, "ok": ok, "sent_ns": sent_ns, "from": known_node,
+            "error": error} | target_fields(self._target))

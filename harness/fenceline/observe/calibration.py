@@ -1,8 +1,7 @@
-"""How far the failover time is off: outages of exactly known length, and what the judge makes of them.
+"""Measure the error of reported failover times, by injecting outages of known length.
 
-The client's packets are dropped in the fabric's own switch, on their way to a service's address and back, for a time
-that is stamped on both ends with the clock of the event log. Against a standing cluster, or a plain HTTP server that
-is plugged into a fabric of its own.
+The fabric's switch drops the client's packets to and from a service's address. Both ends of the outage are timestamped
+with the event log's clock. The target is a running cluster, or a plain HTTP server in a fabric of its own.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ add chain bridge {table} in {{ type filter hook input priority -200; }}
 add rule bridge {table} out ip daddr @away drop
 add rule bridge {table} in ip saddr @away drop
 """
-# a thread for each client: one whose packets are dropped must not keep the others waiting
+# one thread per client, so that a client whose packets are dropped does not block the others
 _SERVER = """\
 import socket, sys, threading
 answer = b"HTTP/1.0 200 OK\\r\\nContent-Length: 0\\r\\nX-Node: " + sys.argv[1].encode() + b"\\r\\n\\r\\n"
@@ -61,7 +60,7 @@ while True:
 
 @dataclass(frozen=True, slots=True)
 class KnownOutage:
-    """The client's packets were dropped from ``begin`` to ``end``, each known to lie in [before, after] (ns)."""
+    """An injected outage. Its begin and its end each lie between a ``before`` and an ``after`` timestamp."""
 
     begin_before_ns: int
     begin_after_ns: int
@@ -70,22 +69,22 @@ class KnownOutage:
 
     @property
     def seconds(self) -> float:
-        """Its length, s."""
+        """The length in seconds."""
         return (self.end_before_ns + self.end_after_ns - self.begin_before_ns - self.begin_after_ns) / 2e9
 
     @property
     def plus_minus(self) -> float:
-        """How exactly that length is known, s."""
+        """The error bound of the length, in seconds."""
         return (self.end_after_ns - self.end_before_ns + self.begin_after_ns - self.begin_before_ns) / 2e9
 
 
 @dataclass(frozen=True, slots=True)
-class Compared:
-    """A known outage and the one that was reported, or None.
+class Comparison:
+    """A known outage and the outage that the judge reported for it, if any.
 
-    ``service_time`` is the service's own part of the error (s): how long the first question that failed had already
-    waited for its answer when the packets were dropped, and how long the answer that ended the outage took once they
-    passed again. A guest with one CPU that is busy answers late; no client can tell that from an outage.
+    ``service_time`` is the part of the error that the service caused, in seconds. It is the time that the first failed
+    probe had already waited when the outage began, plus the time that the first reply took after it ended. A busy guest
+    with one CPU answers late, and no client can tell that from an outage.
     """
 
     known: KnownOutage
@@ -94,28 +93,28 @@ class Compared:
 
     @property
     def error(self) -> float | None:
-        """Reported less known, s."""
+        """The reported length minus the known length, in seconds."""
         return None if self.reported is None else self.reported.seconds - self.known.seconds
 
     @property
-    def own_error(self) -> float | None:
-        """The measurement's own part of the error, s."""
+    def measurement_error(self) -> float | None:
+        """The part of the error that the measurement caused, in seconds."""
         return None if self.error is None else self.error - self.service_time
 
     @property
     def within_bound(self) -> bool:
-        """Whether the error is no larger than the report says that it may be."""
+        """Whether the error is within the reported error bound."""
         return self.reported is not None and abs(self.error) <= self.reported.plus_minus + self.known.plus_minus
 
 
 class Switch:
-    """Drops what the client sends to an address and gets from it, inside ``fabric``, at once.
+    """Drops the client's packets to and from an address inside ``fabric``, with very little delay.
 
-    A call of ``nft`` takes 5 to 50 ms, which would be the error of the truth itself: libnftables is used in the
-    process, with a socket made in the fabric (some 0.1 ms a command).
+    Running ``nft`` takes 5 to 50 ms, which would make the reference itself inexact. This class calls libnftables in the
+    process instead, on a socket in the fabric, which takes about 0.1 ms per command.
 
     Raises:
-        HostError: libnftables is not there, or refuses.
+        HostError: If libnftables is missing or rejects a command.
     """
 
     def __init__(self, fabric: Any) -> None:
@@ -128,28 +127,28 @@ class Switch:
         with fabric.entered():
             self._context = ctypes.c_void_p(self._lib.nft_ctx_new(0))
         self._lib.nft_ctx_buffer_error(self._context)
-        self._do(_RULES.format(table=_TABLE))
+        self._run(_RULES.format(table=_TABLE))
 
-    def _do(self, command: str) -> None:
+    def _run(self, command: str) -> None:
         if self._lib.nft_run_cmd_from_buffer(self._context, command.encode()):
-            words = (self._lib.nft_ctx_get_error_buffer(self._context) or b"").decode(errors="replace").strip()
-            raise HostError(f"nft refuses: {words or command}")
+            message = (self._lib.nft_ctx_get_error_buffer(self._context) or b"").decode(errors="replace").strip()
+            raise HostError(f"nft refuses: {message or command}")
 
     def cut(self, address: str) -> tuple[int, int]:
-        """From now on ``address`` can't be reached by the client; returns the stamps (ns) before and after."""
-        return self._stamped(f"add element bridge {_TABLE} away {{ {address} }}")
+        """Make ``address`` unreachable for the client. Return the timestamps before and after, in nanoseconds."""
+        return self._run_timed(f"add element bridge {_TABLE} away {{ {address} }}")
 
-    def mend(self, address: str) -> tuple[int, int]:
-        """``address`` can be reached again; returns the stamps (ns) before and after."""
-        return self._stamped(f"delete element bridge {_TABLE} away {{ {address} }}")
+    def restore(self, address: str) -> tuple[int, int]:
+        """Make ``address`` reachable again. Return the timestamps before and after, in nanoseconds."""
+        return self._run_timed(f"delete element bridge {_TABLE} away {{ {address} }}")
 
-    def _stamped(self, command: str) -> tuple[int, int]:
+    def _run_timed(self, command: str) -> tuple[int, int]:
         before = HOST_CLOCK.now_ns()
-        self._do(command)
+        self._run(command)
         return before, HOST_CLOCK.now_ns()
 
     def close(self) -> None:
-        """Takes the rules away. May be repeated."""
+        """Remove the rules. Idempotent."""
         if self._context:
             self._lib.nft_run_cmd_from_buffer(self._context, f"delete table bridge {_TABLE}".encode())
             self._lib.nft_ctx_free(self._context)
@@ -158,8 +157,10 @@ class Switch:
 
 def inject(switch: Switch, address: str, lengths: Iterable[float], pause: Callable[[], float],
            clock: Clock = HOST_CLOCK) -> list[KnownOutage]:
-    """Outages of ``address`` of these ``lengths`` (s), each after a ``pause`` (s) of good service, by the ``clock`` of
-    the log and of the ``switch``."""
+    """Inject outages of ``address`` with these ``lengths``, each after ``pause()`` of normal service, in seconds.
+
+    ``clock`` must be the clock of the event log and of ``switch``.
+    """
     known = []
     for length in lengths:
         clock.sleep(pause())
@@ -167,83 +168,84 @@ def inject(switch: Switch, address: str, lengths: Iterable[float], pause: Callab
         try:
             clock.sleep(length - (clock.now_ns() - begin[1]) / 1e9)
         finally:
-            end = switch.mend(address)
+            end = switch.restore(address)
         known.append(KnownOutage(*begin, *end))
     clock.sleep(pause())
     return known
 
 
 def lengths_and_pauses(count: int, seed: int) -> tuple[list[float], Callable[[], float]]:
-    """``count`` lengths (0.1 to 3 s), log-uniform, and a source of pauses (1.2 to 1.5 s): at no fixed phase of the
-    client's questions, as that would hide the error."""
-    chance = random.Random(seed)
-    lengths = [0.1 * 30 ** chance.random() for _ in range(count)]
-    return lengths, lambda: chance.uniform(1.2, 1.5)
+    """Return ``count`` log-uniform lengths (0.1 to 3 s), and a function that returns pauses (1.2 to 1.5 s).
+
+    The pauses are random, because a fixed phase relative to the probes would hide the error.
+    """
+    rng = random.Random(seed)
+    lengths = [0.1 * 30 ** rng.random() for _ in range(count)]
+    return lengths, lambda: rng.uniform(1.2, 1.5)
 
 
-def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Topology) -> list[Compared]:
-    """Each known outage with the reported one that covers most of it."""
+def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Topology) -> list[Comparison]:
+    """Pair each known outage with the reported outage that overlaps it most."""
     events = list(events)
     reported = outages(build_history(events, topology))
     replies = [event for event in events if event.kind == "reply"]
     sent = {(event.data["service"], event.t_ns): event.data["sent_ns"] for event in replies if event.data["ok"]}
 
-    def shared(one: KnownOutage, other: Outage) -> int:
-        until = one.end_after_ns if other.end_ns is None else other.end_ns
-        return min(one.end_after_ns, until) - max(one.begin_before_ns, other.start_ns)
+    def overlap_ns(injected: KnownOutage, outage: Outage) -> int:
+        until = injected.end_after_ns if outage.end_ns is None else outage.end_ns
+        return min(injected.end_after_ns, until) - max(injected.begin_before_ns, outage.start_ns)
 
-    found = []
-    for one in known:
-        best = max(reported, key=lambda other: shared(one, other), default=None)
-        if best is None or shared(one, best) <= 0:
-            found.append(Compared(one, None))
+    comparisons = []
+    for injected in known:
+        best = max(reported, key=lambda outage: overlap_ns(injected, outage), default=None)
+        if best is None or overlap_ns(injected, best) <= 0:
+            comparisons.append(Comparison(injected, None))
             continue
-        asked_ns = sent.get((best.service, best.end_ns), 0)
-        # what was asked before and came through by a repetition is the measurement's own affair
-        answering_ns = best.end_ns - asked_ns if asked_ns >= one.end_after_ns else 0
-        in_vain_ns = min((event.data["sent_ns"] for event in replies if not event.data["ok"]
+        probe_sent_ns = sent.get((best.service, best.end_ns), 0)
+        # a probe from before the end that succeeded by retransmission counts as measurement error
+        answering_ns = best.end_ns - probe_sent_ns if probe_sent_ns >= injected.end_after_ns else 0
+        first_failed_ns = min((event.data["sent_ns"] for event in replies if not event.data["ok"]
                           and event.data["service"] == best.service and event.t_ns > best.start_ns),
-                         default=one.begin_before_ns)
-        waiting_ns = max(0, one.begin_before_ns - max(in_vain_ns, best.start_ns))
-        found.append(Compared(one, best, (answering_ns + waiting_ns) / 1e9))
-    return found
+                         default=injected.begin_before_ns)
+        waiting_ns = max(0, injected.begin_before_ns - max(first_failed_ns, best.start_ns))
+        comparisons.append(Comparison(injected, best, (answering_ns + waiting_ns) / 1e9))
+    return comparisons
 
 
-def summary(compared: Sequence[Compared]) -> dict[str, float]:
-    """n, median, p95 and maximum of the absolute error (s), its bias, and how many were outside of their bound."""
-    errors = [one.error for one in compared if one.error is not None]
+def summary(compared: Sequence[Comparison]) -> dict[str, float]:
+    """Return the count, median, p95 and maximum of the absolute error in seconds, its bias, and the bound misses."""
+    errors = [comparison.error for comparison in compared if comparison.error is not None]
     sizes = sorted(abs(error) for error in errors)
-    own = sorted(abs(one.own_error) for one in compared if one.own_error is not None)
+    measurement_errors = sorted(abs(comparison.measurement_error) for comparison in compared if comparison.measurement_error is not None)
     return {
-        "n": len(compared), "missed": sum(one.reported is None for one in compared),
+        "n": len(compared), "missed": sum(comparison.reported is None for comparison in compared),
         "median": statistics.median(sizes), "p95": percentile(sizes, 0.95), "max": sizes[-1],
-        "own_median": statistics.median(own), "own_p95": percentile(own, 0.95), "own_max": own[-1],
-        "bias": statistics.mean(errors), "outside_bound": sum(not one.within_bound for one in compared),
-        "bound": statistics.median(one.reported.plus_minus for one in compared if one.reported is not None),
-        "truth_plus_minus": max(one.known.plus_minus for one in compared),
+        "own_median": statistics.median(measurement_errors), "own_p95": percentile(measurement_errors, 0.95), "own_max": measurement_errors[-1],
+        "bias": statistics.mean(errors), "outside_bound": sum(not comparison.within_bound for comparison in compared),
+        "bound": statistics.median(comparison.reported.plus_minus for comparison in compared if comparison.reported is not None),
+        "truth_plus_minus": max(comparison.known.plus_minus for comparison in compared),
     }
 
 
 @contextmanager
 def plain_server(fabric: Any, node: str, network: str, address: str) -> Iterator[None]:
-    """A plain HTTP server at ``address`` that answers as ``node``, in a namespace of its own, plugged into the switch
-    of ``network``.
+    """Run a plain HTTP server at ``address`` that answers as ``node``, in its own namespace attached to ``network``.
 
     Raises:
-        HostError: it does not come up within 60 s.
+        HostError: If it does not start within 60 s.
     """
     server = subprocess.Popen(
         fabric.command(["unshare", "--net", sys.executable, "-S", "-c",
                         "import sys; sys.stdin.readline(); exec(sys.argv.pop(1))", _SERVER, node]),
         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     try:
-        _wait_namespace(server.pid, fabric)
+        _wait_for_namespace(server.pid, fabric)
         prefix = fabric.topology.networks[network].subnet.prefixlen
         fabric.run(["ip", "link", "add", "fl-plain", "type", "veth", "peer", "name", "eth0", "netns",
                     str(server.pid)])
         fabric.run(["ip", "link", "set", "fl-plain", "master", fabric.bridge(network), "up"])
-        for words in ("addr add {address}/{prefix} dev eth0", "link set eth0 up"):
-            command = words.format(address=address, prefix=prefix).split()
+        for template in ("addr add {address}/{prefix} dev eth0", "link set eth0 up"):
+            command = template.format(address=address, prefix=prefix).split()
             _in_namespace(server.pid, ["ip", *command])
         server.stdin.write("go\n")
         server.stdin.flush()
@@ -257,18 +259,18 @@ def plain_server(fabric: Any, node: str, network: str, address: str) -> Iterator
         server.stdout.close()
 
 
-def _wait_namespace(pid: int, fabric: Any) -> None:
-    """Waits until ``unshare`` has made the namespace of ``pid``: until then, it is ours."""
+def _wait_for_namespace(pid: int, fabric: Any) -> None:
+    """Wait until ``unshare`` has moved the process ``pid`` into a new network namespace."""
     from pathlib import Path
-    own = Path("/proc/self/ns/net").readlink()
+    host_namespace = Path("/proc/self/ns/net").readlink()
     with fabric.entered():
-        inside = Path(f"/proc/self/task/{threading.get_native_id()}/ns/net").readlink()
-    poll_until(HOST_CLOCK, lambda: Path(f"/proc/{pid}/ns/net").readlink() not in (own, inside), 60, "unshare",
+        fabric_namespace = Path(f"/proc/self/task/{threading.get_native_id()}/ns/net").readlink()
+    poll_until(HOST_CLOCK, lambda: Path(f"/proc/{pid}/ns/net").readlink() not in (host_namespace, fabric_namespace), 60, "unshare",
           lambda text, waited: HostError("unshare made no network namespace within 60 s"), 0.01)
 
 
 def _in_namespace(pid: int, arguments: list[str]) -> None:
-    done = subprocess.run(["nsenter", f"--net=/proc/{pid}/ns/net", *arguments], capture_output=True, text=True,
+    result = subprocess.run(["nsenter", f"--net=/proc/{pid}/ns/net", *arguments], capture_output=True, text=True,
                           timeout=60, check=False)
-    if done.returncode:
-        raise HostError(f"`{' '.join(arguments)}` in the server's namespace failed: {done.stderr.strip()}")
+    if result.returncode:
+        raise HostError(f"`{' '.join(arguments)}` in the server's namespace failed: {result.stderr.strip()}")

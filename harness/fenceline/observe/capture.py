@@ -1,7 +1,6 @@
-"""What passed the heartbeat and service networks, as pcap files of bounded size in the run folder: for whoever does not
-believe the verdict.
+"""Packet captures of the heartbeat and service networks, as size-limited pcap files in the run folder.
 
-The fabric does it, where it can; without captures nothing else is lost.
+They let a reader verify a verdict. Not every fabric can capture, and nothing else depends on the captures.
 """
 
 from __future__ import annotations
@@ -13,34 +12,34 @@ from fenceline.core.errors import HostError
 from fenceline.machines.network.protocols import Networks
 from fenceline.model.topology import Topology
 
-SIZE = 8  # million bytes of a file; the last two are kept
-_SNAP = 160  # bytes of a packet: all headers, and the head of an HTTP answer
+FILE_SIZE_MB = 8  # per file; the last two files are kept
+_SNAP_BYTES = 160  # per packet: all headers, and the start of an HTTP response
 ROLES = ("heartbeat", "service")
 
 
 class Capture:
-    """The captures of one run; ``start`` and ``stop`` may be repeated."""
+    """The packet captures of one run. ``start`` and ``stop`` may be called repeatedly."""
 
     def __init__(self, fabric: Networks, topology: Topology) -> None:
         self._fabric, self._topology = fabric, topology
         self._running: list[Any] = []
 
     def start(self, folder: Path) -> bool:
-        """Captures into ``folder``/NETWORK.pcap0 and 1 (a ring) until ``stop``. Returns whether it can."""
+        """Capture into the ring ``folder``/NETWORK.pcap0 and .pcap1 until ``stop``. Return whether the fabric can."""
         self.stop()
         for name, network in self._topology.networks.items():
             if network.role in ROLES:
-                capture = self._fabric.capture(name, folder / f"{name}.pcap", _SNAP, SIZE * 1_000_000)
+                capture = self._fabric.capture(name, folder / f"{name}.pcap", _SNAP_BYTES, FILE_SIZE_MB * 1_000_000)
                 if capture is None:
                     return False
                 self._running.append(capture)
         return True
 
     def stop(self) -> None:
-        """Ends the captures.
+        """End the captures.
 
         Raises:
-            HostError: one of them survives; the others have been ended.
+            HostError: If a capture cannot be stopped. All others have been stopped.
         """
         running, self._running = self._running, []
         errors = []

@@ -1,7 +1,7 @@
-"""The client: what a user of each service gets, asked from outside every few milliseconds.
+"""The client observer: probes each service from outside every few milliseconds.
 
-Each question is a new TCP connection, as a browser would make it: an old connection would tell of the old
-node only. A web service is asked for a page, a database who it is. This is the one source of outage figures.
+Each probe is a new TCP connection, because an existing connection would only test the node that it leads to. A web
+service is asked for a page, and a database for its host name. These probes are the only source of outage times.
 """
 
 from __future__ import annotations
@@ -16,37 +16,36 @@ from fenceline.core.errors import HostError, Timeout
 from fenceline.machines.network.protocols import Sockets
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.observe.askers import ASKERS
+from fenceline.observe.probers import PROBERS
 from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Answer, Dialogue
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import READ, WRITE, ObserverLoop
-from fenceline.observe.targets import Target, all_targets, told
+from fenceline.observe.targets import Target, all_targets, target_fields
 from fenceline.observe.timed import TimedObserver
 
-#: s between two while nobody takes the connection, or half of what is usual where that is longer: that costs no guest
-#: anything, and shows sooner who is back. (But all who wait are let in then: a PostgreSQL that was asked every 4 ms had
-#: 250 processes to fork, let nobody else in meanwhile, and so was away again, for minutes.)
-INTERVAL_AWAY = 0.004
-#: s between two while a connection that was taken waits for its answer: what queues up there is answered first when the
-#: service comes back, and more of it would only keep it away for longer. (Every 6 ms a guest that had stalled for 1 s
-#: needed another one for its queue.)
-INTERVAL_SLOW = 0.020
-#: s between two of the client behind a router: what it meets lasts for minutes, or as long as the other's outage.
-INTERVAL_ROUTED = 0.250
-#: s between two before the first good answer, in virtual time: what was never there can't be away.
-INTERVAL_BEFORE = 0.050
-SLOW = 0.050  # s that an answer may take before the service is taken to be slow
-AWAY = 0.030  # s that a connection may take before nobody is taken to be there
-PATIENCE = 1.0  # s that an answer may take
-OUTSTANDING = 320  # questions without an answer per service: PATIENCE / INTERVAL_AWAY, and some room
+#: Seconds between probes while connections are not accepted, or half the usual interval if that is longer. Such probes
+#: cost the guests nothing, and show the recovery sooner. The lower limit matters because all pending connections arrive
+#: at once on recovery: at 4 ms, PostgreSQL had to fork 250 processes and was down again for minutes.
+INTERVAL_DOWN_S = 0.004
+#: Seconds between probes while an accepted connection waits for its reply. The service works off that queue first when
+#: it recovers, so more probes would prolong the outage. At 6 ms, a stall of 1 s took another second to clear.
+INTERVAL_SLOW_S = 0.020
+#: Seconds between probes of the routed client. Its outages last for minutes, or as long as the direct client's.
+INTERVAL_ROUTED_S = 0.250
+#: Seconds between probes before the first good reply, in virtual time. No outage can begin before that.
+INTERVAL_STARTUP_S = 0.050
+SLOW_AFTER_S = 0.050  # a reply that takes longer marks the service as slow
+DOWN_AFTER_S = 0.030  # a connection that takes longer marks the service as down
+PROBE_TIMEOUT_S = 1.0  # the time that a reply may take
+MAX_OUTSTANDING = 320  # open probes per target: PROBE_TIMEOUT_S / INTERVAL_DOWN_S, plus a margin
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)  # SO_LINGER, 0 s: close sends RST and leaves nothing in TIME_WAIT
 
 SocketFactory = Callable[[], socket.socket]
 
 
-class _Question:
-    """One connection, from its SYN to its event."""
+class _Probe:
+    """One connection, from its SYN until its event is recorded."""
 
     def __init__(self, target: Target, sock: socket.socket, dialogue: Dialogue | None, sent_ns: int) -> None:
         self.target, self.socket, self.dialogue = target, sock, dialogue
@@ -54,43 +53,43 @@ class _Question:
         self.connected = False
 
     def close(self) -> None:
-        """Ends it, answered or not."""
+        """Close the connection, whether or not it was answered."""
         self.socket.close()
         if isinstance(self.dialogue, CommandDialogue):
             self.dialogue.close()
 
 
 class ClientObserver(TimedObserver):
-    """Asks every service that has an address and a daemon; each answer, or the lack of one, is one ``reply``. One that
-    is active on all nodes is asked on each, and ``to`` says on which.
+    """Probes every service that has an address and an application. Each result is one ``reply`` event.
 
-    ``socket_factory`` makes the sockets; by default they are made in the fabric.
+    A service that is active on all nodes is probed on each, and the event's ``to`` names the node. ``socket_factory``
+    creates the sockets, by default in the fabric.
 
-    Event data: ``sent_ns`` when the question was begun; ``status`` None if no answer came; ``error`` says at
-    which stage it failed: a refused connection, no connection within the time, or a connection and then no
-    answer (a slow node rather than an absent one).
+    In the event, ``sent_ns`` is the start of the probe, and ``status`` is None without a reply. ``error`` names the
+    stage that failed: the connection was refused, it timed out, or it was accepted but not answered. The last means a
+    slow node rather than an absent one.
     """
 
-    interval = INTERVAL_AWAY
-    calm = ((60.0, 1.0), (10.0, 0.200), (1.0, 0.050))
+    interval = INTERVAL_DOWN_S
+    idle_intervals = ((60.0, 1.0), (10.0, 0.200), (1.0, 0.050))
     kind = "reply"
 
     def __init__(self, fabric: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop,
                  socket_factory: SocketFactory | None = None) -> None:
         super().__init__(log, loop)
         self._fabric = fabric
-        self._make = socket_factory or fabric.tcp_socket
+        self._make_socket = socket_factory or fabric.tcp_socket
         self._targets = self._targets_in(topology)
-        askers = {name: ASKERS[topology.services[name].protocol] for name in self._targets}
-        self._dialogues = {name: asker.dialogue for name, asker in askers.items()}
-        self._questions = {name: topology.services[name].probe_request for name in self._targets}
-        self._usual = {name: topology.services[name].probe_interval_s or asker.interval for name, asker in askers.items()}
+        probers = {name: PROBERS[topology.services[name].protocol] for name in self._targets}
+        self._dialogues = {name: prober.dialogue for name, prober in probers.items()}
+        self._requests = {name: topology.services[name].probe_request for name in self._targets}
+        self._usual_interval_s = {name: topology.services[name].probe_interval_s or prober.interval for name, prober in probers.items()}
         self._nodes = set(topology.nodes)
-        self._asked: dict[Target, list[_Question]] = {
+        self._open_probes: dict[Target, list[_Probe]] = {
             target: [] for targets in self._targets.values() for target in targets}
-        self._last_ns = dict.fromkeys(self._asked, 0)
+        self._last_ns = dict.fromkeys(self._open_probes, 0)
         self._refused: set[Target] = set()
-        self._was_good = dict.fromkeys(self._asked, False)
+        self._was_good = dict.fromkeys(self._open_probes, False)
         self._has_answered = False
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
@@ -98,35 +97,36 @@ class ClientObserver(TimedObserver):
 
     @property
     def services(self) -> tuple[str, ...]:
-        """The services that are asked."""
+        """The services that are probed."""
         return tuple(self._targets)
 
     def _close(self) -> None:
-        for questions in self._asked.values():
-            for question in list(questions):
-                self._loop.remove(question.socket)
-                question.close()
-            questions.clear()
+        for probes in self._open_probes.values():
+            for probe in list(probes):
+                self._loop.remove(probe.socket)
+                probe.close()
+            probes.clear()
 
     def targets_of(self, service: str) -> list[Target]:
-        """Where ``service`` is asked."""
+        """Return the targets at which ``service`` is probed."""
         return self._targets[service]
 
     def wait_answering(self, service: str, within: float, since_ns: int | None = None,
                        node: str | None = None) -> float:
-        """Waits for a good answer to a question that was asked at ``since_ns`` (now, by default) or later; on
-        ``node``'s own address, for a service that is active on all.
+        """Wait for a good reply to a probe that was sent at ``since_ns`` (default: now) or later.
+
+        For a service that is active on all nodes, ``node`` selects the target.
 
         Returns:
-            The time waited, in s.
+            The seconds waited.
 
         Raises:
-            fenceline.core.errors.Timeout: none came within ``within`` s; the message says what came instead.
+            fenceline.core.errors.Timeout: If none came within ``within`` seconds. The message has the last error.
         """
         since = self._log.clock.now_ns() if since_ns is None else since_ns
         last: list[Event] = []
 
-        def good(event: Event) -> bool:
+        def is_good_reply(event: Event) -> bool:
             if event.kind != self.kind or event.data["service"] != service or event.data["sent_ns"] < since:
                 return False
             if node is not None and event.data.get("to") != node:
@@ -135,140 +135,140 @@ class ClientObserver(TimedObserver):
             return bool(event.data["ok"])
 
         targets = [target for target in self._targets[service] if node in (None, target.node)]
-        where = " or ".join(f"{target.address}:{target.port}" for target in targets)
+        endpoints = " or ".join(f"{target.address}:{target.port}" for target in targets)
         try:
-            return self._log.wait_for(good, within, f'"{service}" to answer at {where}', since)[1]
+            return self._log.wait_for(is_good_reply, within, f'"{service}" to answer at {endpoints}', since)[1]
         except Timeout as timeout:
-            found = last[0].data["error"] if last else "the client did not ask"
-            raise Timeout(f"{timeout.message}; last: {found}", timeout.waited) from None
+            last_error = last[0].data["error"] if last else "no probe was sent"
+            raise Timeout(f"{timeout.message}; last: {last_error}", timeout.waited) from None
 
-    def _turn(self) -> None:
+    def _tick(self) -> None:
         now = self._log.clock.now_ns()
-        for target, questions in self._asked.items():
-            self._give_up_on_old(questions)
-            # half a turn early is in time: a late turn must not cost a whole one
-            pause = self._pause_at(target)
-            if len(questions) < OUTSTANDING and now - self._last_ns[target] > (pause - self.interval / 2) * 1e9:
+        for target, probes in self._open_probes.items():
+            self._expire_probes(probes)
+            # allow half a tick early, so that a late tick does not delay the probe by a whole one
+            pause = self._interval_for(target)
+            if len(probes) < MAX_OUTSTANDING and now - self._last_ns[target] > (pause - self.interval / 2) * 1e9:
                 self._last_ns[target] = now
-                self._ask(target)
+                self._start_probe(target)
 
-    def _pause_now(self) -> float:
-        return super()._pause_now() if self._has_answered else INTERVAL_BEFORE
+    def _current_idle_interval_s(self) -> float:
+        return super()._current_idle_interval_s() if self._has_answered else INTERVAL_STARTUP_S
 
-    def _happened(self, ns: int) -> None:
+    def _note_activity(self, ns: int) -> None:
         if self._has_answered:
-            super()._happened(ns)
+            super()._note_activity(ns)
 
-    def _pause_at(self, target: Target) -> float:
-        """The time (s) to the next question: by whether the oldest one that is open waits for its connection or for its
-        answer, or the last connection was refused."""
-        if self._pause:
-            return max(self._pause, self._usual[target.service])
-        oldest = next(iter(self._asked[target]), None)
-        waits = (self._log.clock.now_ns() - oldest.sent_ns) / 1e9 if oldest else 0.0
-        if oldest and oldest.connected and waits > SLOW:
-            return max(INTERVAL_SLOW, self._usual[target.service])
-        if target in self._refused or (oldest and not oldest.connected and waits > AWAY):
-            return max(INTERVAL_AWAY, self._usual[target.service] / 2)
-        return self._usual[target.service]
+    def _interval_for(self, target: Target) -> float:
+        """Return the seconds until the next probe, depending on whether the service seems slow, down or fine."""
+        if self._idle_interval_s:
+            return max(self._idle_interval_s, self._usual_interval_s[target.service])
+        oldest = next(iter(self._open_probes[target]), None)
+        waited_s = (self._log.clock.now_ns() - oldest.sent_ns) / 1e9 if oldest else 0.0
+        if oldest and oldest.connected and waited_s > SLOW_AFTER_S:
+            return max(INTERVAL_SLOW_S, self._usual_interval_s[target.service])
+        if target in self._refused or (oldest and not oldest.connected and waited_s > DOWN_AFTER_S):
+            return max(INTERVAL_DOWN_S, self._usual_interval_s[target.service] / 2)
+        return self._usual_interval_s[target.service]
 
-    def _give_up_on_old(self, questions: list[_Question]) -> None:
-        limit = self._log.clock.now_ns() - int(PATIENCE * 1e9)
-        while questions and questions[0].sent_ns <= limit:
-            stage = "connected, but no answer" if questions[0].connected else "no connection"
-            self._finish(questions[0], Answer(False, error=f"{stage} within {PATIENCE:g} s"))
+    def _expire_probes(self, probes: list[_Probe]) -> None:
+        limit = self._log.clock.now_ns() - int(PROBE_TIMEOUT_S * 1e9)
+        while probes and probes[0].sent_ns <= limit:
+            stage = "connected, but no answer" if probes[0].connected else "no connection"
+            self._finish(probes[0], Answer(False, error=f"{stage} within {PROBE_TIMEOUT_S:g} s"))
 
-    def _ask(self, target: Target) -> None:
-        make = self._dialogues[target.service]
-        dialogue = make and make(target.service, self._questions[target.service])
+    def _start_probe(self, target: Target) -> None:
+        make_dialogue = self._dialogues[target.service]
+        dialogue = make_dialogue and make_dialogue(target.service, self._requests[target.service])
         if isinstance(dialogue, CommandDialogue):
-            self._run(target, dialogue)
+            self._start_command_probe(target, dialogue)
             return
-        question = _Question(target, self._make(), dialogue, self._log.clock.now_ns())
-        self._asked[target].append(question)
-        sock = question.socket
+        probe = _Probe(target, self._make_socket(), dialogue, self._log.clock.now_ns())
+        self._open_probes[target].append(probe)
+        sock = probe.socket
         sock.setblocking(False)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE)
-        code = sock.connect_ex(target.where)
+        code = sock.connect_ex(target.endpoint)
         if code in (0, errno.EINPROGRESS):
-            self._loop.add(sock, lambda: self._guard(question, self._connected), WRITE)
+            self._loop.add(sock, lambda: self._guard(probe, self._on_connected), WRITE)
         else:
-            self._finish(question, Answer(False, error=os.strerror(code)))
+            self._finish(probe, Answer(False, error=os.strerror(code)))
 
-    def _run(self, target: Target, dialogue: CommandDialogue) -> None:
-        """Has a command ask: whether it is let in is its own matter, and what it prints is the answer."""
+    def _start_command_probe(self, target: Target, dialogue: CommandDialogue) -> None:
+        """Start a command as the probe. It makes its own connection, and its output is the reply."""
         sent_ns = self._log.clock.now_ns()
         try:
-            sock = dialogue.start(self._fabric, target.where)
+            sock = dialogue.start(self._fabric, target.endpoint)
         except OSError as error:
-            raise HostError(f"the command that asks {target.service} can't be run: {error.strerror}") from error
-        question = _Question(target, sock, dialogue, sent_ns)
-        question.connected = True
-        self._asked[target].append(question)
+            raise HostError(f"the probe command of {target.service} cannot be run: {error.strerror}") from error
+        probe = _Probe(target, sock, dialogue, sent_ns)
+        probe.connected = True
+        self._open_probes[target].append(probe)
         sock.setblocking(False)
-        self._loop.add(sock, lambda: self._guard(question, self._readable), READ)
+        self._loop.add(sock, lambda: self._guard(probe, self._on_readable), READ)
 
-    def _guard(self, question: _Question, step: Callable[[_Question], None]) -> None:
+    def _guard(self, probe: _Probe, step: Callable[[_Probe], None]) -> None:
         try:
-            step(question)
+            step(probe)
         except (BlockingIOError, InterruptedError):
             pass  # level-triggered: we are called again
         except OSError as error:
-            stage = "connected, then: " if question.connected else ""
-            self._finish(question, Answer(False, error=f"{stage}{error.strerror or error}"))
+            stage = "connected, then: " if probe.connected else ""
+            self._finish(probe, Answer(False, error=f"{stage}{error.strerror or error}"))
         except ValueError as error:
-            self._finish(question, Answer(False, error=str(error)))
+            self._finish(probe, Answer(False, error=str(error)))
 
-    def _connected(self, question: _Question) -> None:
-        code = question.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+    def _on_connected(self, probe: _Probe) -> None:
+        code = probe.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if code:
             raise OSError(code, os.strerror(code))
-        question.connected = True
-        self._refused.discard(question.target)
-        if question.dialogue is None:  # to be let in is all that was asked
-            self._finish(question, Answer(True))
+        probe.connected = True
+        self._refused.discard(probe.target)
+        if probe.dialogue is None:  # a TCP probe only connects
+            self._finish(probe, Answer(True))
             return
-        if question.dialogue.opening:
-            question.socket.send(question.dialogue.opening)  # far smaller than an empty send buffer: sent as a whole
-        self._loop.add(question.socket, lambda: self._guard(question, self._readable), READ)
+        if probe.dialogue.opening:
+            # far smaller than the empty send buffer, so it is sent completely
+            probe.socket.send(probe.dialogue.opening)
+        self._loop.add(probe.socket, lambda: self._guard(probe, self._on_readable), READ)
 
-    def _readable(self, question: _Question) -> None:
-        said = question.dialogue.feed(question.socket.recv(65536))
-        if isinstance(said, Answer):
-            self._finish(question, said)
-        elif said:
-            question.socket.send(said)
+    def _on_readable(self, probe: _Probe) -> None:
+        result = probe.dialogue.feed(probe.socket.recv(65536))
+        if isinstance(result, Answer):
+            self._finish(probe, result)
+        elif result:
+            probe.socket.send(result)
 
-    def _finish(self, question: _Question, answer: Answer) -> None:
-        self._asked[question.target].remove(question)
-        if not answer.ok and not question.connected:
-            self._refused.add(question.target)
-        self._loop.remove(question.socket)
-        question.close()
-        if answer.ok != self._was_good[question.target]:
-            self._was_good[question.target] = answer.ok
-            self._has_answered = True  # the first one that differs is good
-            self._happened(self._log.clock.now_ns())
-        known = answer.node if answer.node in self._nodes else None
-        late = min(self._loop.late_ns(), self._log.clock.now_ns() - question.sent_ns)
-        self._log.record("client", known, self.kind, {
-            "service": question.target.service, "ok": answer.ok, "sent_ns": question.sent_ns, "from": known,
-            "status": answer.status, "error": answer.error} | told(question.target), late_ns=late)
+    def _finish(self, probe: _Probe, answer: Answer) -> None:
+        self._open_probes[probe.target].remove(probe)
+        if not answer.ok and not probe.connected:
+            self._refused.add(probe.target)
+        self._loop.remove(probe.socket)
+        probe.close()
+        if answer.ok != self._was_good[probe.target]:
+            self._was_good[probe.target] = answer.ok
+            self._has_answered = True  # the first change is always to a good reply
+            self._note_activity(self._log.clock.now_ns())
+        known_node = answer.node if answer.node in self._nodes else None
+        late = min(self._loop.late_ns(), self._log.clock.now_ns() - probe.sent_ns)
+        self._log.record("client", known_node, self.kind, {
+            "service": probe.target.service, "ok": answer.ok, "sent_ns": probe.sent_ns, "from": known_node,
+            "status": answer.status, "error": answer.error} | target_fields(probe.target), late_ns=late)
 
 
 class RoutedClientObserver(ClientObserver):
-    """The client behind a router that keeps its neighbour entry for minutes: asks every service that has a VIP, from
-    the stack of ``router``. Whoever takes a VIP over must have told; each answer, or the lack of one, is one
-    ``reply.routed``.
+    """A client behind ``router``, which keeps its neighbour entries for minutes. Each result is one ``reply.routed``.
+
+    It probes every service that has a VIP, and reaches a new owner only if that owner announced the address.
     """
 
-    interval = INTERVAL_ROUTED
+    interval = INTERVAL_ROUTED_S
     kind = "reply.routed"
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
-        """Those that are asked at a VIP: other addresses don't move."""
+        """Return only the targets that are VIPs, because other addresses do not move."""
         return {name: targets for name, targets in all_targets(topology).items()
                 if topology.services[name].is_probed_at_vip}
 
-    def _pause_at(self, target: Target) -> float:
-        return max(INTERVAL_ROUTED, self._usual[target.service])
+    def _interval_for(self, target: Target) -> float:
+        return max(INTERVAL_ROUTED_S, self._usual_interval_s[target.service])

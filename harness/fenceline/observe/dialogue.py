@@ -1,4 +1,4 @@
-"""What the client says on one connection, and what it makes of the answer: pure parsers, one for each protocol."""
+"""The interface of a probe's dialogue on one connection, and its HTTP implementation. Dialogues do no I/O."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import Any, Protocol
 
 import h11
 
-_LARGEST = 1 << 20  # bytes of an answer that are read at most
-_ASKED = h11.Request(method="GET", target="/", headers=[("Host", "service")])
+_MAX_BYTES = 1 << 20  # of a response body
+_DUMMY_REQUEST = h11.Request(method="GET", target="/", headers=[("Host", "service")])
 
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """How a question ended: ``node`` says who answered, ``status`` what in the protocol's own number, if it has one."""
+    """The result of a probe. ``node`` is the node that answered, and ``status`` the protocol's status code, if any."""
 
     ok: bool
     node: str | None = None
@@ -22,73 +22,72 @@ class Answer:
 
 
 class Dialogue(Protocol):
-    """One question. ``opening`` is sent as soon as the connection stands; b"" where the other side begins."""
+    """One probe. ``opening`` is sent as soon as the connection is up, and is b"" if the server speaks first."""
 
     opening: bytes
 
     def feed(self, chunk: bytes) -> Answer | bytes:
-        """Takes the next bytes, b"" at the end of the stream.
+        """Process the next received bytes, which are b"" at the end of the stream.
 
         Returns:
-            The answer, when it is whole; else what is to be sent now, often b"".
+            The answer once it is complete. Until then, the bytes to send next, often b"".
 
         Raises:
-            ValueError: it is no answer in this protocol, or it was cut short.
+            ValueError: If the response violates the protocol or is truncated.
         """
 
 
-class Reply:
-    """What arrived of an HTTP answer, and what it says. Of its body at most ``largest`` bytes are waited for."""
+class HttpResponse:
+    """An incremental parser for an HTTP response. It waits for at most ``max_bytes`` of the body."""
 
-    def __init__(self, largest: int = _LARGEST) -> None:
+    def __init__(self, max_bytes: int = _MAX_BYTES) -> None:
         self.body = bytearray()
-        self._largest = largest
+        self._max_bytes = max_bytes
         self._length: int | None = None
-        self._said: tuple[int, str | None] | None = None
+        self._status_and_node: tuple[int, str | None] | None = None
         self._connection = h11.Connection(h11.CLIENT, max_incomplete_event_size=65536)
-        # what is really asked goes out as HTTP/1.0, after whose answer the server closes, and h11 writes HTTP/1.1 only
-        self._connection.send(_ASKED)
+        # the real request is HTTP/1.0, so that the server closes afterwards, but h11 can only write HTTP/1.1
+        self._connection.send(_DUMMY_REQUEST)
 
     def feed(self, chunk: bytes) -> tuple[int, str | None] | None:
-        """Takes the next bytes, b"" at the end of the stream.
+        """Process the next received bytes, which are b"" at the end of the stream.
 
         Returns:
-            (status, value of X-Node) when the answer is whole: its headers, and as much of a body as
-            Content-Length says; None while more must come.
+            (status, value of X-Node) once the headers and Content-Length bytes of the body have arrived, else None.
 
         Raises:
-            ValueError: it is no HTTP answer, or it was cut short.
+            ValueError: If the response is not HTTP or is truncated.
         """
         try:
             self._connection.receive_data(chunk)
-            while not self._is_whole(event := self._connection.next_event()):
+            while not self._is_complete(event := self._connection.next_event()):
                 if event in (h11.NEED_DATA, h11.PAUSED):
                     return None
         except h11.RemoteProtocolError as error:
             if chunk:
                 raise ValueError(f"not an HTTP answer: {error}") from error
-            raise ValueError(f"the connection was closed after {len(self.body)} of {self._length} bytes" if self._said
+            raise ValueError(f"the connection was closed after {len(self.body)} of {self._length} bytes" if self._status_and_node
                              else "the connection was closed before the headers were complete") from error
-        return self._said
+        return self._status_and_node
 
-    def _is_whole(self, event: Any) -> bool:
+    def _is_complete(self, event: Any) -> bool:
         if isinstance(event, h11.Response):
             headers = dict(event.headers)
-            self._said = event.status_code, headers[b"x-node"].decode("latin-1") if b"x-node" in headers else None
+            self._status_and_node = event.status_code, headers[b"x-node"].decode("latin-1") if b"x-node" in headers else None
             self._length = int(headers[b"content-length"]) if b"content-length" in headers else None
             return self._length is None
         if isinstance(event, h11.Data):
             self.body += event.data
-            return len(self.body) >= self._largest
+            return len(self.body) >= self._max_bytes
         return isinstance(event, h11.EndOfMessage)
 
 
 class HttpDialogue:
-    """GET of ``question`` (/) of ``service``: 200 is a good answer; X-Node says who gave it."""
+    """GET the path ``request`` (default: /). Status 200 is success, and the header X-Node names the node."""
 
-    def __init__(self, service: str, question: str | None = None) -> None:
-        self.opening = f"GET {question or '/'} HTTP/1.0\r\nHost: {service}\r\nUser-Agent: fenceline\r\n\r\n".encode()
-        self._reply = Reply()
+    def __init__(self, service: str, request: str | None = None) -> None:
+        self.opening = f"GET {request or '/'} HTTP/1.0\r\nHost: {service}\r\nUser-Agent: fenceline\r\n\r\n".encode()
+        self._reply = HttpResponse()
 
     def feed(self, chunk: bytes) -> Answer | bytes:
         """See ``Dialogue``."""

@@ -1,4 +1,4 @@
-"""What the agents inside the guests tell, as events stamped with the host's clock."""
+"""Turn the reports of the guest agents into events, timestamped on the run's clock."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 
-#: Bounds on how much earlier than its line's arrival a thing happened, ns: pushed; polled each 100 or 250 ms.
+#: Error bounds in nanoseconds, by kind, for what the agent polls every 100 or 250 ms and for what is pushed to it.
 LATE_NS = (dict.fromkeys(("listen", "scsi.key"), 120_000_000)
            | dict.fromkeys(("log", "unclean", "start.begin", "stop.begin", "rc.failed", "drbd.oos"), 270_000_000))
 PUSHED_LATE_NS = 20_000_000
-_SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did not run, and tells late
-_LONGEST = 64 * 1024  # bytes of a line
-_KEYS = {
+_SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did not run, so it reports late
+_MAX_LINE_BYTES = 64 * 1024  # of one line
+_REQUIRED_KEYS = {
     "agent.start": (), "tick": (), "mount": ("source", "mountpoint", "fstype", "mounted"),
     "address": ("ip", "device", "present"), "listen": ("port", "present"), "quorum": ("quorate", "members"),
     "log": ("file", "line"), "unclean.watch": (), "unclean": ("target", "why"),
@@ -29,24 +29,24 @@ _KEYS = {
     "drbd.helper": ("resource", "helper", "status"),
     "scsi.key": ("lun", "node", "registered", "writes", "preempted"),
 }
-_STATES = ("drbd.role", "drbd.connection", "drbd.disk", "drbd.oos")
+_DRBD_KINDS = ("drbd.role", "drbd.connection", "drbd.disk", "drbd.oos")
 
 
 def late_ns(kind: str, data: dict[str, Any]) -> int:
-    """How late (ns) a thing may at most be told: QEMU pushes that a virtual machine runs, and its port with it."""
+    """Return the error bound of a report in nanoseconds. QEMU pushes a virtual machine's state, including its port."""
     return PUSHED_LATE_NS if "machine" in data else LATE_NS.get(kind, PUSHED_LATE_NS)
 
 
 def parse_line(line: bytes) -> tuple[str, dict[str, Any]]:
-    """The kind and the data of an agent's ``line``.
+    """Return the kind and the data of an agent's ``line``.
 
     Raises:
-        ValueError: it is none: noise on the serial port, or a kind or data that we don't know.
+        ValueError: If the line is noise on the serial port, or has an unknown kind or incomplete data.
     """
     try:
         raw = parse_json(line)
         kind, data = raw["kind"], raw["data"]
-        missing = [key for key in _KEYS[kind] if key not in data]
+        missing = [key for key in _REQUIRED_KEYS[kind] if key not in data]
     except (ValueError, KeyError, TypeError) as error:
         raise ValueError(f"not a line of the agent: {line[:80]!r}") from error
     if missing:
@@ -55,38 +55,39 @@ def parse_line(line: bytes) -> tuple[str, dict[str, Any]]:
 
 
 class GuestObserver:
-    """The observer of one guest. ``current`` is the node's state as last told: its keys are ("mount",
-    mountpoint), ("address", ip, device), ("listen", port), ("quorum",), ("drbd.role", resource) and the like. It is
-    void when the power goes, and when the agent restarts. Each change makes a new one, so that whoever looks into it
-    sees one moment, in whichever thread.
+    """Reads the reports of one guest's agent.
 
-    ``late_ns`` of its events: 20 ms for what the kernel pushes, 120 ms for ports, 270 ms for log lines. If
-    the agent had been silent for more than 500 ms (it ticks 4 times a second), by that silence more.
+    ``current`` is the node's last reported state, with keys such as ("mount", mountpoint), ("address", ip, device),
+    ("listen", port), ("quorum",) and ("drbd.role", resource). It is cleared when the power goes off or the agent
+    restarts. Each change replaces the dictionary, so that a reader in any thread sees a consistent snapshot.
+
+    The events' ``late_ns`` is 20 ms for what the kernel pushes, 120 ms for ports and 270 ms for log lines. If the
+    agent, which ticks 4 times per second, was silent for more than 500 ms, that silence is added.
     """
 
     def __init__(self, machine_name: str, log: EventLog, loop: ObserverLoop) -> None:
         self.name = machine_name
-        self.garbage = 0  # lines that were none
+        self.garbage = 0  # the number of unparsable lines
         self.current: dict[tuple, dict[str, Any]] = {}
-        self._changing = threading.Lock()
+        self._lock = threading.Lock()
         self._log, self._loop = log, loop
         self._stream: AgentStream | None = None
-        self._rest = b""
-        self._heard_ns = 0
+        self._partial_line = b""
+        self._last_read_ns = 0
         log.listeners.append(self._on_event)
         loop.at_stop.append(self.close)
 
     def attach(self, stream: AgentStream) -> None:
-        """Reads from ``stream`` from now on, in place of an earlier one; it is ours to close."""
+        """Read from ``stream`` from now on, instead of an earlier one. The observer will close it."""
         self._loop.call(lambda: self._attach(stream))
 
     def _attach(self, stream: AgentStream) -> None:
         self._detach()
-        self._stream, self._rest, self._heard_ns = stream, b"", 0
+        self._stream, self._partial_line, self._last_read_ns = stream, b"", 0
         self._loop.add(stream, lambda: self._read(stream))
 
     def detach(self) -> None:
-        """Stops reading, and closes the stream. May be repeated."""
+        """Stop reading and close the stream. Idempotent."""
         self._loop.call(self._detach)
 
     def _detach(self) -> None:
@@ -96,22 +97,22 @@ class GuestObserver:
             self._stream = None
 
     def close(self) -> None:
-        """Detaches, and lets go of the log."""
+        """Detach, and stop listening to the log."""
         self.detach()
         with contextlib.suppress(ValueError):
             self._log.listeners.remove(self._on_event)
 
     def baseline(self) -> None:
-        """Records the current state anew: for the start of a segment."""
+        """Record the current state again, at the start of a log segment."""
         for (kind, *_), data in self.current.items():
             self._record(kind, dict(data), None, late_ns(kind, data))
 
     def _on_event(self, event: Event) -> None:
         if event.kind == "power.off" and event.node == self.name:
-            self._void()
+            self._clear_state()
 
-    def _void(self) -> None:
-        with self._changing:  # the power goes in another thread than the loop's
+    def _clear_state(self) -> None:
+        with self._lock:  # power events arrive in another thread than the loop's
             self.current = {}
 
     def _read(self, stream: AgentStream) -> None:
@@ -124,45 +125,45 @@ class GuestObserver:
         if not chunk:
             self.detach()
             return
-        *lines, self._rest = (self._rest + chunk).split(b"\n")
-        if len(self._rest) > _LONGEST:
-            lines.append(self._rest)
-            self._rest = b""
+        *lines, self._partial_line = (self._partial_line + chunk).split(b"\n")
+        if len(self._partial_line) > _MAX_LINE_BYTES:
+            lines.append(self._partial_line)
+            self._partial_line = b""
         arrived = self._log.clock.now_ns()
-        silence = arrived - self._heard_ns if self._heard_ns else 0
-        self._heard_ns = arrived
+        silence = arrived - self._last_read_ns if self._last_read_ns else 0
+        self._last_read_ns = arrived
         for line in lines:
             if line.strip():
-                self._take(line, arrived, silence if silence > _SILENCE_NS else 0)
+                self._handle_line(line, arrived, silence if silence > _SILENCE_NS else 0)
 
-    def _take(self, line: bytes, arrived: int, silence: int) -> None:
+    def _handle_line(self, line: bytes, arrived: int, silence: int) -> None:
         try:
             kind, data = parse_line(line)
         except ValueError as error:
             self.garbage += 1
-            if self.garbage == 1:  # told once; ``garbage`` counts the others
+            if self.garbage == 1:  # log only the first; ``garbage`` counts the rest
                 self._log.record("guest", self.name, "log",
                              {"file": "agent", "line": f"[fenceline: {error}]"})
             return
-        self._remember(kind, data)
+        self._update_state(kind, data)
         late = late_ns(kind, data) + silence
         self._record(kind, data, arrived, late)
 
     def _record(self, kind: str, data: dict[str, Any], at_ns: int | None, late: int) -> None:
-        """What a target tells is of the node whose key it is; all else of the one that tells it."""
+        """Record a report. A storage target's ``scsi.key`` belongs to the key's node, and all else to this guest."""
         source, node = "guest", self.name
         if kind == "scsi.key":
             source, node = "storage", data["node"]
-            data = {word: value for word, value in data.items() if word != "node"}
+            data = {key: value for key, value in data.items() if key != "node"}
         self._log.record(source, node, kind, data, at_ns, late)
 
-    def _remember(self, kind: str, data: dict[str, Any]) -> None:
+    def _update_state(self, kind: str, data: dict[str, Any]) -> None:
         if kind == "agent.start":
-            self._void()
+            self._clear_state()
         elif kind == "mount":
             self._set(("mount", data["mountpoint"]), data)
         elif kind == "address":
-            # "on no device" holds no more once it is on one
+            # an address on a device replaces the entry for "on no device"
             self._set(("address", data["ip"], data["device"]), data,
                       ("address", data["ip"], "") if data["present"] else None)
         elif kind == "listen":
@@ -173,10 +174,10 @@ class GuestObserver:
             self._set((kind, *data.values()), data)
         elif kind == "scsi.key":
             self._set((kind, data["lun"], data["node"]), data | {"preempted": False})
-        elif kind in _STATES:
+        elif kind in _DRBD_KINDS:
             self._set((kind, data["resource"]), data)
 
-    def _set(self, key: tuple, data: dict[str, Any], gone: tuple | None = None) -> None:
-        with self._changing:
-            kept = {known: told for known, told in self.current.items() if known != gone}
+    def _set(self, key: tuple, data: dict[str, Any], obsolete: tuple | None = None) -> None:
+        with self._lock:
+            kept = {old_key: old_data for old_key, old_data in self.current.items() if old_key != obsolete}
             self.current = kept | {key: data}

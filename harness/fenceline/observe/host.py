@@ -1,8 +1,8 @@
-"""What the host itself takes: for how long machines that had something to do waited for one of its CPUs.
+"""Observe host overload: how long runnable machines waited for a CPU of the host.
 
-A budget is the cluster's promise on machines that run. On a host with more to do than it has CPUs a node that is well
-is late all the same; the kernel counts that for every task (schedstats: the time that it was runnable and waited, field
-2 of /proc/PID/schedstat, see the kernel's Documentation/scheduler/sched-stats.rst).
+A failover budget assumes that the machines get to run. On an overloaded host even a healthy node is late. The kernel
+counts this time for every task, in field 2 of /proc/PID/schedstat (see the kernel's
+Documentation/scheduler/sched-stats.rst).
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ from pathlib import Path
 from fenceline.core.clock import Flag, Task
 from fenceline.observe.log import EventLog
 
-#: s between two looks.
-INTERVAL = 1.0
-#: What all machines waited less than (s) in that time is not worth an event.
-LEAST = 0.05
+#: Seconds between two samples.
+SAMPLE_INTERVAL_S = 1.0
+#: No event is recorded if every machine waited less than this in an interval.
+MIN_WAIT_S = 0.05
 Tasks = Callable[[], dict[str, Iterable[int]]]
 
 
 class HostObserver:
-    """Looks once a second, in a thread of its own, what the tasks of each machine waited (``tasks``: the pids of their
-    processes, by the machine's name) and records an event ``host.waited`` {over, seconds: {machine: s}}: in the
-    ``over`` seconds before it. Where the kernel counts nothing (no schedstats) it records nothing, and nothing is
-    excused.
+    """Samples the machines' CPU wait times once per second, in its own thread, and records ``host.waited`` events.
+
+    ``tasks`` returns the pids of each machine, by name. Without schedstats in the kernel nothing is recorded, so host
+    load earns no exemption.
     """
 
     def __init__(self, tasks: Tasks, log: EventLog) -> None:
@@ -34,13 +34,13 @@ class HostObserver:
         self._task: Task | None = None
 
     def start(self) -> None:
-        """Begins to look, unless the machines' time is one in which the host has no part. May be repeated."""
+        """Start sampling, except in virtual time, which the host's load does not affect. Idempotent."""
         if self._task is None and not self._log.clock.is_repeatable:
             stopping = self._stopping = Flag(self._log.clock)
             self._task = Task(self._log.clock, lambda: self._main(stopping), "fenceline-host")
 
     def stop(self) -> None:
-        """Ends it. May be repeated."""
+        """Stop sampling. Idempotent."""
         self._stopping.set()
         task, self._task = self._task, None
         if task is not None:
@@ -48,45 +48,49 @@ class HostObserver:
 
     def _main(self, stopping: Flag) -> None:
         clock = self._log.clock
-        before, looked = waited_ns(self._tasks()), clock.now()
-        while not stopping.wait(INTERVAL):
-            now, seen = clock.now(), waited_ns(self._tasks())
-            seconds = waited_s(before, seen)
-            if any(value >= LEAST for value in seconds.values()):
-                self._log.record("host", None, "host.waited", {"over": round(now - looked, 3), "seconds": {
+        before, sampled_at = waited_ns(self._tasks()), clock.now()
+        while not stopping.wait(SAMPLE_INTERVAL_S):
+            now, after = clock.now(), waited_ns(self._tasks())
+            seconds = waited_s(before, after)
+            if any(value >= MIN_WAIT_S for value in seconds.values()):
+                self._log.record("host", None, "host.waited", {"over": round(now - sampled_at, 3), "seconds": {
                     name: round(value, 3) for name, value in seconds.items()}})
-            before, looked = seen, now
+            before, sampled_at = after, now
 
 
 def waited_s(before: dict[str, dict[int, int]], after: dict[str, dict[int, int]]) -> dict[str, float]:
-    """For how long (s) the tasks of each name waited between two looks (``waited_ns``). Of one that began in between
-    all that it waited counts; of one that ended nothing that it waited since."""
+    """Return the seconds that each machine's tasks waited between two samples of ``waited_ns``.
+
+    A task that started in between counts in full. A task that ended in between does not count.
+    """
     return {name: sum(max(0, ns - before.get(name, {}).get(task, 0)) for task, ns in tasks.items()) / 1e9
             for name, tasks in after.items()}
 
 
 def waited_ns(tasks: dict[str, Iterable[int]], proc: str = "/proc") -> dict[str, dict[int, int]]:
-    """By name and task (thread): for how long (ns) it waited for a CPU since it began. Those of the children of the
-    processes ``tasks`` are among them: a UML guest's processes are that."""
-    return {name: {task: ns for pid in pids for task, ns in _tree(pid, proc)} for name, pids in tasks.items()}
+    """Return {machine: {thread id: nanoseconds waited for a CPU since its start}}.
+
+    Descendants of the processes in ``tasks`` are included, because a UML guest's processes are such children.
+    """
+    return {name: {task: ns for pid in pids for task, ns in _process_tree_waits(pid, proc)} for name, pids in tasks.items()}
 
 
-def _tree(pid: int, proc: str) -> list[tuple[int, int]]:
-    found: list[tuple[int, int]] = []
+def _process_tree_waits(pid: int, proc: str) -> list[tuple[int, int]]:
+    waits: list[tuple[int, int]] = []
     try:
         threads = [int(name) for name in os.listdir(f"{proc}/{pid}/task")]
     except OSError:
-        return found  # it has gone
+        return waits  # the process has exited
     for thread in threads:
         folder = Path(f"{proc}/{pid}/task/{thread}")
         try:
-            found.append((thread, int((folder / "schedstat").read_text().split()[1])))
+            waits.append((thread, int((folder / "schedstat").read_text().split()[1])))
         except (OSError, ValueError, IndexError):
             continue
         try:
-            children = [int(word) for word in (folder / "children").read_text().split()]
+            children = [int(child_pid) for child_pid in (folder / "children").read_text().split()]
         except (OSError, ValueError):  # a kernel without CONFIG_PROC_CHILDREN
             children = []
         for child in children:
-            found += _tree(child, proc)
-    return found
+            waits += _process_tree_waits(child, proc)
+    return waits

@@ -1,7 +1,7 @@
-"""The event log: every observation of a scenario, in memory and, a line each, in a file.
+"""The event log: every observation of a scenario, in memory and as one line each in a file.
 
-A *segment* is what one scenario saw. A cluster that is used again for the next scenario switches its log to a
-new segment, so that no verdict leans on another scenario's events.
+A *segment* holds the events of one scenario. A reused cluster switches its log to a new segment, so that no verdict
+depends on another scenario's events.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ Listener = Callable[[Event], None]
 
 
 class EventLog:
-    """An append-only log. Thread-safe. Without a ``path`` it is in memory only.
+    """A thread-safe, append-only log. Without a ``path`` it is kept in memory only.
 
-    Its ``clock`` is that of the cluster which it is about: it stamps what is recorded, and measures what is waited for.
-    A log that goes on to another cluster is given another clock, before the segment begins.
+    ``clock`` is the cluster's clock. It timestamps events and measures waits. When the log moves on to another cluster,
+    it gets that cluster's clock before the new segment begins.
 
-    Each of ``listeners`` is called with every event, in the thread that recorded it, without any lock held.
-    One that raises makes the run ``broken``; it doesn't stop the observer that recorded the event.
+    Each of ``listeners`` is called with every event, in the recording thread, with no lock held. A listener that raises
+    makes the run BROKEN, but does not stop the observer that recorded the event.
 
     Raises:
-        HostError: the file can't be made (also from ``switch``).
+        HostError: If the file cannot be created (also from ``switch``).
     """
 
     def __init__(self, path: Path | None = None, clock: Clock = HOST_CLOCK) -> None:
@@ -41,41 +41,42 @@ class EventLog:
         self._changed = threading.Condition()
         self._events: list[Event] = []
         self._segment = 0
-        self._file: LogFile | None = None  # None: in memory only, or from now on
+        self._file: LogFile | None = None  # None if there is no file, or it has been closed
         self._open(path)
 
     def record(self, source: str, node: str | None, kind: str, data: dict[str, Any] | None = None,
                t_ns: int | None = None, late_ns: int = 0) -> Event:
-        """Adds an event that is stamped ``t_ns`` (ns of ``clock``), or now; returns it."""
+        """Add and return an event with the timestamp ``t_ns``, which defaults to now."""
         event = Event(self.clock.now_ns() if t_ns is None else t_ns, source, node, kind, data or {}, late_ns)
         self.emit(event)
         return event
 
     def emit(self, event: Event) -> None:
-        """Adds ``event``. Never raises: a file that can't be written makes the run broken, once; it then ends there,
-        and what comes later is kept in memory only."""
+        """Add ``event``. This never raises.
+
+        A write error makes the run BROKEN and ends the file. Later events are kept in memory only.
+        """
         with self._changed:
-            for one in self._kept(event):
-                self._append(one)
+            for stored in self._events_to_store(event):
+                self._append(stored)
             self._changed.notify_all()
         for listener in list(self.listeners):
             try:
                 listener(event)
-            except Exception as error:  # its author's fault, and not the recording observer's
-                self._broken(f"a listener of the event log failed at {event.kind}: {error!r}")
+            except Exception as error:  # the listener's bug must not stop the observer
+                self._record_broken(f"a listener of the event log failed at {event.kind}: {error!r}")
 
-    def _kept(self, event: Event) -> Iterable[Event]:
-        """What goes into the log now that ``event`` came: that one."""
+    def _events_to_store(self, event: Event) -> Iterable[Event]:
+        """Return the events to store when ``event`` arrives. Subclasses may hold events back."""
         return (event,)
 
     def events(self) -> list[Event]:
-        """The current segment's events by their arrival; their stamps may be slightly out of order."""
+        """Return the current segment's events in order of arrival. Their timestamps may be slightly out of order."""
         with self._changed:
             return list(self._events)
 
     def switch(self, path: Path | None) -> None:
-        """Closes the current segment and starts an empty one in ``path``. Waits in progress see new events
-        only."""
+        """Close the current segment and start an empty one in ``path``. Waits in progress see only the new events."""
         with self._changed:
             self._close_file()
             self._events = []
@@ -84,36 +85,40 @@ class EventLog:
             self._changed.notify_all()
 
     def close(self) -> None:
-        """Closes the file; what comes later is kept in memory only."""
+        """Close the file. Later events are kept in memory only."""
         with self._changed:
             self._close_file()
 
     def seal(self) -> list[Event]:
-        """Closes the file and returns exactly what is in it: what comes later is kept in memory only, so that a verdict
-        on these events is the verdict on the file, also where its disk was full. Without a file: all events."""
+        """Close the file and return exactly the events in it, or all events if there is no file.
+
+        A verdict on the result therefore equals a verdict on the file, even if the disk was full. Later events are kept
+        in memory only.
+        """
         with self._changed:
             self._close_file()
-            return list(self._events if self._in_file is None else self._events[:self._in_file])
+            return list(self._events if self._written_count is None else self._events[:self._written_count])
 
     @property
     def segment(self) -> int:
-        """The number of the current segment: observers that leave out repetitions begin anew with it."""
+        """The number of the current segment. Observers that suppress repetitions reset their state when it changes."""
         return self._segment
 
     def wait_for(self, predicate: Predicate, within: float, what: str,
                  since_ns: int = 0) -> tuple[Event, float]:
-        """Waits for an event, stamped ``since_ns`` or later, that satisfies ``predicate``: one that is in the
-        segment already, or one to come. ``predicate`` runs in the caller's thread.
+        """Wait for an event that satisfies ``predicate``. Events already in the segment count too.
 
         Args:
-            within: the deadline, in s from now.
-            what: what is waited for, for the message: "rs-01 to be fenced".
+            predicate: Runs in the caller's thread.
+            within: The timeout in seconds.
+            what: Completes "waited 5 s for ..." in the error message: "rs-01 to be fenced".
+            since_ns: Events with an earlier timestamp are ignored.
 
         Returns:
-            The event, and the time waited in s.
+            The event, and the seconds waited.
 
         Raises:
-            Timeout: no such event came in time.
+            Timeout: If no such event came in time.
         """
         deadline = Deadline(self.clock, within)
         seen, segment = 0, self._segment
@@ -122,11 +127,11 @@ class EventLog:
                 if segment != self._segment:
                     seen, segment = 0, self._segment
                 while len(self._events) == seen and segment == self._segment:
-                    left = deadline.remaining_s
-                    if left <= 0:
+                    remaining_s = deadline.remaining_s
+                    if remaining_s <= 0:
                         waited = deadline.elapsed_s
                         raise Timeout(f"waited {waited:.1f} s for {what}; it did not happen", waited)
-                    self.clock.wait(self._changed, left)
+                    self.clock.wait(self._changed, remaining_s)
                 fresh = self._events[seen:] if segment == self._segment else []
                 seen += len(fresh)
             for event in fresh:
@@ -138,7 +143,7 @@ class EventLog:
         if self._file is not None:
             self._file.put(event)
 
-    def _broken(self, reason: str) -> None:
+    def _record_broken(self, reason: str) -> None:
         with self._changed:
             self._append(Event(self.clock.now_ns(), "scenario", None, "broken", {"reason": reason}))
             self._changed.notify_all()
@@ -147,11 +152,11 @@ class EventLog:
         self.path = path
         #: Why the segment's file ended early. A full disk may have left no space to say so in the file.
         self.write_failure: str | None = None
-        self._file = None if path is None else LogFile(path, self._failed, self.clock)
-        self._in_file: int | None = None  # events of the segment that are in its file, once that has ended
+        self._file = None if path is None else LogFile(path, self._on_write_failure, self.clock)
+        self._written_count: int | None = None  # the number of events in the file, once it is closed
 
-    def _failed(self, file: LogFile) -> None:
-        """``file`` has ended before its time, its writer says: why stands before what is not in it."""
+    def _on_write_failure(self, file: LogFile) -> None:
+        """Handle a write error of ``file``: its ``broken`` event goes before the events that were not written."""
         with self._changed:
             if file is self._file:
                 self._end_file(file)
@@ -163,7 +168,7 @@ class EventLog:
             self._end_file(self._file)
 
     def _end_file(self, file: LogFile) -> None:
-        self._file, self._in_file = None, file.written
+        self._file, self._written_count = None, file.written
         if file.broken is not None:
             self._events.insert(file.broken_at, file.broken)
             self.write_failure = file.broken.data["reason"]

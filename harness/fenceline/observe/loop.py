@@ -1,4 +1,4 @@
-"""One thread for all observers: it waits for descriptors and timers, and says when it was late itself."""
+"""The event loop that all observers share. It waits for descriptors and timers, and reports its own stalls."""
 
 from __future__ import annotations
 
@@ -20,33 +20,32 @@ from fenceline.observe.log import EventLog
 
 READ = selectors.EVENT_READ
 WRITE = selectors.EVENT_WRITE
-STALL = 0.5  # s: a timer that is later than this is worth an event: for so long, nobody looked
-_PULSE = 0.1  # s between two checks of our own lateness
-_IMMEDIATE = 200_000  # ns: a poll shorter than this may have found something that had been ready before it
+STALL_S = 0.5  # a timer that is later than this gives an ``observer.stall`` event
+_STALL_CHECK_S = 0.1  # the interval at which the loop checks for stalls
+_IMMEDIATE_NS = 200_000  # a shorter poll may have found a file that was ready before the poll began
 
 
 class Timer:
-    """What ``every`` and ``later`` return."""
+    """A scheduled callback, as ``every`` and ``later`` return it."""
 
     def __init__(self, due: float, period: float | None, callback: Callable[[], None]) -> None:
         self.due, self.period, self.callback = due, period, callback
         self.cancelled = False
 
     def cancel(self) -> None:
-        """Not called again. From any thread; a call in progress ends."""
+        """Prevent further calls. Safe from any thread. A call in progress runs to its end."""
         self.cancelled = True
 
 
 class ObserverLoop:
-    """The thread; it runs as soon as this is made. With a ``fabric`` it lives inside of it: sockets that
-    callbacks make are in the fabric then.
+    """A thread that runs the observers' callbacks. It starts at once, inside ``fabric`` if one is given.
 
-    Callbacks run in the thread, one after the other, and must not block. What one raises becomes a ``broken``
-    event (once per message) and the loop goes on. A timer that is more than ``STALL`` late becomes one event
-    ``observer.stall`` {seconds} of ``source``: in that time nothing was observed.
+    Sockets that callbacks create are then in the fabric. Callbacks run one after the other and must not block. An
+    exception becomes a ``broken`` event, once per message, and the loop continues. A timer that is more than
+    ``STALL_S`` late gives an ``observer.stall`` event from ``source``, because nothing was observed in that time.
 
     Raises:
-        HostError: the thread can't enter the fabric.
+        HostError: If the thread cannot enter the fabric.
     """
 
     def __init__(self, log: EventLog, fabric: Networks | None = None, source: str = "client") -> None:
@@ -58,8 +57,8 @@ class ObserverLoop:
         self._timers: list[tuple[float, int, Timer]] = []
         self._count = itertools.count()
         self._soon: deque[Callable[[], None]] = deque()
-        self._complaints: set[str] = set()
-        #: Called by ``stop`` when the thread has ended: for what observers must close then.
+        self._reported_errors: set[str] = set()
+        #: Cleanup functions of observers, which ``stop`` calls after the thread has ended.
         self.at_stop: list[Callable[[], None]] = []
         self._polled_ns = self._ready_ns = self.clock.now_ns()
         self._stopping = False
@@ -78,34 +77,34 @@ class ObserverLoop:
             raise HostError(f"the observers can't enter the fabric: {entered[0]}") from entered[0]
 
     def add(self, file: Any, callback: Callable[[], None], events: int = READ) -> None:
-        """Calls ``callback`` whenever ``file`` (descriptor or socket) is ready; it replaces an earlier one."""
+        """Call ``callback`` whenever ``file``, a descriptor or socket, is ready. This replaces an earlier callback."""
         self.call(lambda: self._poller.add(file, callback, events))
 
     def remove(self, file: Any) -> None:
-        """No more calls for ``file`` when this returns: it may be closed then. Unknown files are no error."""
+        """Stop watching ``file``, which may be closed once this returns. An unknown file is ignored."""
         self.call(lambda: self._poller.remove(file))
 
     def every(self, seconds: float, callback: Callable[[], None]) -> Timer:
-        """Calls ``callback`` each ``seconds`` s from now on. Missed turns are left out, not caught up on."""
+        """Call ``callback`` every ``seconds``. Missed calls are skipped."""
         return self._schedule(Timer(self.clock.now() + seconds, seconds, callback))
 
     def later(self, seconds: float, callback: Callable[[], None]) -> Timer:
-        """Calls ``callback`` once, in ``seconds`` s."""
+        """Call ``callback`` once, after ``seconds``."""
         return self._schedule(Timer(self.clock.now() + seconds, None, callback))
 
     def call_soon(self, callback: Callable[[], None]) -> None:
-        """Calls ``callback`` in the thread, as soon as it can. From any thread."""
+        """Call ``callback`` in the loop's thread as soon as possible. Safe from any thread."""
         self._soon.append(callback)
         self._poller.wake()
 
     def late_ns(self) -> int:
-        """In a callback: how long (ns) ago at most the file that it is called for became ready."""
-        if self.clock.is_repeatable:  # no time passes while we work
+        """Inside a callback, return an upper bound in nanoseconds for how long its file has been ready."""
+        if self.clock.is_repeatable:  # virtual time does not advance during a callback
             return 0
         return max(0, self.clock.now_ns() - self._ready_ns)
 
     def stop(self) -> None:
-        """Ends the thread and closes what the loop made. May be repeated."""
+        """End the thread and release the loop's resources. Idempotent."""
         self._stopping = True
         self.call_soon(lambda: None)
         thread = self._thread
@@ -128,7 +127,7 @@ class ObserverLoop:
         return timer
 
     def call(self, action: Callable[[], None]) -> None:
-        """Runs ``action`` in the loop's thread (here, when that has ended) and waits until it was done."""
+        """Run ``action`` in the loop's thread and wait for it. If that thread has ended, run it in this one."""
         thread = self._thread
         if thread is None or thread is threading.current_thread() or not thread.is_alive():
             action()
@@ -143,45 +142,47 @@ class ObserverLoop:
 
         self.call_soon(run)
         while not done.wait(0.2) and thread.is_alive():
-            pass  # it may end without having come to us
+            pass  # the thread may end without running the action
 
     def _main(self, entered: deque[BaseException | None], ready: Flag) -> None:
         try:
-            self._hurry()
+            self._raise_priority()
             with self.fabric.entered() if self.fabric is not None else contextlib.nullcontext():
                 entered.append(None)
                 ready.set()
-                if not self.clock.is_repeatable:  # such a clock waits for us
-                    self.every(_PULSE, lambda: None)
+                if not self.clock.is_repeatable:  # virtual time cannot stall
+                    self.every(_STALL_CHECK_S, lambda: None)
                 while not self._stopping:
-                    self._turn()
+                    self._run_once()
         except Exception as error:
             if not entered:
                 entered.append(error)
             else:
-                self._complain(error)
+                self._report_error(error)
         finally:
             ready.set()
 
     @staticmethod
-    def _hurry() -> None:
-        """This thread before the machines and the rest of the harness: its lateness is the error of every figure."""
-        sys.setswitchinterval(0.001)  # s that another thread may keep the interpreter; 5 ms by default
-        # not real time: a control group may throttle that for seconds
+    def _raise_priority() -> None:
+        """Prioritise this thread over the machines and the rest of the harness, because its delays are measurement
+        error.
+        """
+        sys.setswitchinterval(0.001)  # seconds that another thread may hold the GIL; the default is 5 ms
+        # no real-time priority, because a cgroup may throttle that for seconds
         with contextlib.suppress(PermissionError):  # not root
             os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), -15)
 
-    def _turn(self) -> None:
+    def _run_once(self) -> None:
         with self._lock:
             due = self._timers[0][0] if self._timers else None
         wait = None if due is None else max(0.0, due - self.clock.now())
         begin, before = self.clock.now_ns(), self._polled_ns
         ready = self._poller.poll(0 if self._soon else wait)
         self._polled_ns = self.clock.now_ns()
-        # what a poll finds at once may have been waiting ever since the one before it
-        self._ready_ns = before if self._polled_ns - begin < _IMMEDIATE else self._polled_ns
+        # a file that is ready at once may have been ready since the previous poll
+        self._ready_ns = before if self._polled_ns - begin < _IMMEDIATE_NS else self._polled_ns
         for file, callback in ready:
-            if self._poller.has(file, callback):  # not removed by a callback before it
+            if self._poller.has(file, callback):  # an earlier callback may have removed it
                 self._call(callback)
         for _ in range(len(self._soon)):
             self._call(self._soon.popleft())
@@ -203,7 +204,7 @@ class ObserverLoop:
                 timer.due += timer.period * (missed + 1)
                 with self._lock:
                     heapq.heappush(self._timers, (timer.due, next(self._count), timer))
-        if worst > STALL:
+        if worst > STALL_S:
             self._log.record(self._source, None, "observer.stall", {"seconds": round(worst, 3)},
                              late_ns=int(worst * 1e9))
 
@@ -211,14 +212,14 @@ class ObserverLoop:
         try:
             callback()
         except Exception as error:
-            self._complain(error)
+            self._report_error(error)
 
-    def _complain(self, error: Exception) -> None:
-        where = error.__traceback__
-        while where is not None and where.tb_next is not None:
-            where = where.tb_next
-        place = f" ({where.tb_frame.f_code.co_filename}:{where.tb_lineno})" if where else ""
-        reason = f"an observer of {self._source} failed: {error!r}{place}"
-        if reason not in self._complaints:  # a callback that fails each 20 ms would drown the log
-            self._complaints.add(reason)
+    def _report_error(self, error: Exception) -> None:
+        traceback = error.__traceback__
+        while traceback is not None and traceback.tb_next is not None:
+            traceback = traceback.tb_next
+        location = f" ({traceback.tb_frame.f_code.co_filename}:{traceback.tb_lineno})" if traceback else ""
+        reason = f"an observer of {self._source} failed: {error!r}{location}"
+        if reason not in self._reported_errors:  # a callback that fails every 20 ms would flood the log
+            self._reported_errors.add(reason)
             self._log.record("scenario", None, "broken", {"reason": reason})

@@ -1,18 +1,17 @@
-"""The client's question to Redis: one inline command, and its answer in RESP (redis.io, "Redis serialization
-protocol")."""
+"""The Redis probe: one inline command, and its reply in RESP (redis.io, "Redis serialization protocol")."""
 
 from __future__ import annotations
 
 from fenceline.observe.dialogue import Answer
 
-_LARGEST = 1 << 16  # bytes of an answer's first line
+_MAX_BYTES = 1 << 16  # of a reply's first line
 
 
 class RedisDialogue:
-    """``question`` (PING): any answer but an error is a good one; a text may say which node answered."""
+    """Send ``request`` (default: PING). Any reply but an error is success, and a string may name the node."""
 
-    def __init__(self, service: str, question: str | None = None) -> None:
-        self.opening = (question or "PING").encode() + b"\r\n"
+    def __init__(self, service: str, request: str | None = None) -> None:
+        self.opening = (request or "PING").encode() + b"\r\n"
         self._raw = b""
 
     def feed(self, chunk: bytes) -> Answer | bytes:
@@ -24,7 +23,7 @@ class RedisDialogue:
             raise ValueError(f"not an answer of Redis: {self._raw[:40]!r}")
         line, end, rest = self._raw.partition(b"\r\n")
         if not end:
-            if len(self._raw) > _LARGEST:
+            if len(self._raw) > _MAX_BYTES:
                 raise ValueError("not an answer of Redis: too long")
             return b""
         kind, text = line[:1], line[1:].decode(errors="replace")

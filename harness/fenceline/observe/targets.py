@@ -1,5 +1,7 @@
-"""Where clients ask for a service: at its VIP; if it is active on all nodes, at each node's own address; or at the
-machine that is its client."""
+"""The addresses at which a service is probed.
+
+This is its VIP, or each node's own address if it is active on all nodes, or the address of its client machine.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,7 @@ from fenceline.model.topology import Service, Topology
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """One address that clients of ``service`` ask; ``node`` is whose own it is, None for a VIP."""
+    """One address at which ``service`` is probed. ``node`` is the owner of a fixed address, or None for a VIP."""
 
     service: str
     node: str | None
@@ -19,13 +21,13 @@ class Target:
     port: int
 
     @property
-    def where(self) -> tuple[str, int]:
-        """For a socket."""
+    def endpoint(self) -> tuple[str, int]:
+        """(address, port) for a socket."""
         return self.address, self.port
 
 
 def targets_of(topology: Topology, name: str, service: Service) -> list[Target]:
-    """Where clients ask for ``service``; empty if there is nothing that could answer them."""
+    """Return the targets of ``service``. Empty if nothing could answer a probe."""
     if service.port is None:
         return []
     if service.active == "all":
@@ -34,18 +36,18 @@ def targets_of(topology: Topology, name: str, service: Service) -> list[Target]:
                 for node in topology.cluster_nodes]
     if service.vip is None:
         return []
-    asked = service.vip.address
-    if service.client is not None:  # nobody but a machine can be its client: that one is asked how it fares
-        asked = address(topology, service.client.node, topology.networks_with("service")[0])
-    return [Target(name, None, str(asked), service.port)]
+    probed = service.vip.address
+    if service.client is not None:  # only a machine can mount the export, so probe that machine
+        probed = address(topology, service.client.node, topology.networks_with("service")[0])
+    return [Target(name, None, str(probed), service.port)]
 
 
 def all_targets(topology: Topology) -> dict[str, list[Target]]:
-    """Every service that clients can ask, with its targets."""
-    found = {name: targets_of(topology, name, service) for name, service in topology.services.items()}
-    return {name: targets for name, targets in found.items() if targets}
+    """Return the targets of every service that can be probed."""
+    by_service = {name: targets_of(topology, name, service) for name, service in topology.services.items()}
+    return {name: targets for name, targets in by_service.items() if targets}
 
 
-def told(target: Target) -> dict[str, str]:
-    """What an event says of ``target`` beside its service: whom it asked, where that is not a VIP."""
+def target_fields(target: Target) -> dict[str, str]:
+    """Return the event data that identifies ``target`` within its service: ``to``, unless it is a VIP."""
     return {} if target.node is None else {"to": target.node}

@@ -1,13 +1,12 @@
-"""The wire: who says on the service network that a floating address is his.
+"""Observe which nodes claim a floating address on the service network.
 
-An ARP answer shows who sends it, and it is seen even when the cluster software believes otherwise: two owners
-of one VIP are seen here and nowhere else. As an owner that nobody asks is silent, we ask.
+An ARP reply identifies its sender, whatever the cluster software believes, so this is the only place where two owners
+of one VIP show. An owner is silent unless asked, so the observer sends ARP requests.
 
-A virtual machine that a node runs has its address by a card of its own, which is the same wherever it runs: who runs it
-is told by the cable that its answers come from.
+Claims are seen in two places. ``arp`` is what passes the bridge, as other machines hear it. ``arp.sent`` is an
+announcement on the owner's own cable, before any rule of the switch could drop it.
 
-It is seen twice: on the bridge, as everybody else hears it (``arp``), and announcements on the owner's own cable too,
-before any rule of the switch (``arp.sent``): one that is lost on its way was sent nevertheless.
+A virtual machine has the same MAC address on every node. The cable that its replies come from identifies its node.
 """
 
 from __future__ import annotations
@@ -28,21 +27,21 @@ from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.timed import TimedObserver
 
-ASK_EVERY = 0.200  # s between two who-has
-REPEAT = 1.0  # s: an unchanged claim is logged again after so long
-_LATE_NS = 1_000_000  # from the guest's card to the bridge, where the kernel stamps it; none in virtual time
+REQUEST_INTERVAL_S = 0.200  # between two who-has requests
+RELOG_INTERVAL_S = 1.0  # an unchanged claim is logged again after this long
+_LATE_NS = 1_000_000  # from the guest's interface to the bridge, where the kernel timestamps the frame
 _ETH_P_ARP = 0x0806
 _REQUEST, _REPLY = 1, 2
 
 
 def frame_late_ns(log: EventLog) -> int:
-    """How much earlier (ns) than its stamp a frame may have been sent: a world in virtual time stamps it when it is."""
+    """Return the error bound of a frame's timestamp in nanoseconds. It is 0 in virtual time."""
     return 0 if log.clock.is_repeatable else _LATE_NS
 
 
 @dataclass(frozen=True, slots=True)
 class ArpClaim:
-    """An ARP frame in which ``mac`` says that it has ``ip``."""
+    """An ARP frame in which ``mac`` claims ``ip``."""
 
     ip: str
     mac: str
@@ -50,8 +49,10 @@ class ArpClaim:
 
 
 def dissect(frame: bytes) -> ArpClaim | None:
-    """The claim in an Ethernet ``frame``; None for other frames, for questions and for address probes (from
-    0.0.0.0: those ask whether an address is free, they don't claim it)."""
+    """Return the claim in an Ethernet ``frame``, or None.
+
+    ARP requests for another address claim nothing, and neither do address probes from 0.0.0.0.
+    """
     if len(frame) < 42 or frame[12:14] != b"\x08\x06":
         return None
     hardware, protocol, hlen, plen, operation = struct.unpack("!HHBBH", frame[14:22])
@@ -70,51 +71,51 @@ def dissect(frame: bytes) -> ArpClaim | None:
 
 
 def who_has(ip: str, own_ip: str, own_mac: bytes) -> bytes:
-    """The broadcast frame that asks for ``ip``."""
+    """Return the broadcast ARP request for ``ip``."""
     header = struct.pack("!HHHBBH", _ETH_P_ARP, 1, 0x0800, 6, 4, _REQUEST)
     return b"".join((BROADCAST, own_mac, header,
                      own_mac, socket.inet_aton(own_ip), bytes(6), socket.inet_aton(ip)))
 
 
 class Throttle:
-    """Which claims are news: a new owner, or one not logged for ``REPEAT`` s. A pure state machine."""
+    """Selects the claims to log: those of a new owner, or not logged for ``RELOG_INTERVAL_S``. Does no I/O."""
 
     def __init__(self) -> None:
         self._owner: dict[str, str] = {}
         self._logged: dict[ArpClaim, int] = {}
 
-    def is_news(self, claim: ArpClaim, t_ns: int) -> bool:
-        """Whether ``claim``, seen at ``t_ns`` (ns), is to be logged."""
+    def should_log(self, claim: ArpClaim, t_ns: int) -> bool:
+        """Return whether to log ``claim``, which was seen at ``t_ns``."""
         changed = self._owner.get(claim.ip) != claim.mac
         self._owner[claim.ip] = claim.mac
         last = self._logged.get(claim)
-        if not changed and last is not None and t_ns - last < REPEAT * 1e9:
+        if not changed and last is not None and t_ns - last < RELOG_INTERVAL_S * 1e9:
             return False
         self._logged[claim] = t_ns
         return True
 
 
 class WireObserver(TimedObserver):
-    """Watches the service bridges for claims to the topology's VIPs; each that is news is an event ``arp``. What a
-    member announces on its own cable is an event ``arp.sent``, whether or not the switch passes it on.
+    """Watches the service bridges and the nodes' cables for claims to VIPs, and records ``arp`` and ``arp.sent``.
 
-    Stamps are the kernel's, from when the frame passed the bridge or came to the cable. In a new segment of the log
-    every owner is news again, and ``wire.watch`` says that cables are watched from then on.
+    The timestamps are the kernel's. In a new segment of the log every owner is logged again, after a ``wire.watch``
+    event.
 
     Raises:
-        OSError: from ``start``, without the right to open packet sockets in the fabric.
+        OSError: From ``start``, without the right to open packet sockets in the fabric.
     """
 
-    interval = ASK_EVERY
-    calm = ((60.0, 1.0),)
+    interval = REQUEST_INTERVAL_S
+    idle_intervals = ((60.0, 1.0),)
 
     def __init__(self, fabric: Networks, topology: Topology, log: EventLog, loop: ObserverLoop) -> None:
         super().__init__(log, loop)
         self._fabric, self._topology = fabric, topology
-        self._vips = [str(part.address) for service in topology.services.values() for part in service.vips]
-        self._machines = {str(service.vip.address) for service in topology.services.values() if is_virtual_machine(service)}
-        self._run = {node: Throttle() for node in topology.service_nodes}  # of machines, by who runs them
-        self._throttle, self._sent, self._segment = Throttle(), Throttle(), -1
+        self._vips = [str(vip.address) for service in topology.services.values() for vip in service.vips]
+        self._virtual_machine_ips = {str(service.vip.address) for service in topology.services.values() if is_virtual_machine(service)}
+        # for the claims of virtual machines
+        self._throttle_by_node = {node: Throttle() for node in topology.service_nodes}
+        self._throttle, self._announcement_throttle, self._segment = Throttle(), Throttle(), -1
         self._bridges: list[tuple[Any, str]] = []
         self._cables: list[Any] = []
 
@@ -124,7 +125,7 @@ class WireObserver(TimedObserver):
         for network in self._topology.networks_with("service"):
             source = self._fabric.frames(network, ArpFrames())
             self._bridges.append((source, str(harness_address(self._topology, network))))
-            self._loop.add(source, lambda source=source: self._read(source, self._heard))
+            self._loop.add(source, lambda source=source: self._read(source, self._on_bridge_claim))
             for node in self._topology.service_nodes:
                 if network in self._topology.networks_of(node):
                     self._watch_cable(node, network)
@@ -133,7 +134,7 @@ class WireObserver(TimedObserver):
     def _watch_cable(self, node: str, network: str) -> None:
         source = self._fabric.frames(network, ArpFrames(), node)
         self._cables.append(source)
-        self._loop.add(source, lambda: self._read(source, lambda claim, t_ns: self._announced(node, claim, t_ns)))
+        self._loop.add(source, lambda: self._read(source, lambda claim, t_ns: self._on_cable_claim(node, claim, t_ns)))
 
     def _close(self) -> None:
         for source in (*(source for source, _ in self._bridges), *self._cables):
@@ -142,7 +143,7 @@ class WireObserver(TimedObserver):
         self._bridges.clear()
         self._cables.clear()
 
-    def _turn(self) -> None:
+    def _tick(self) -> None:
         self._follow_segment()
         for source, own_ip in self._bridges:
             own_mac = source.mac
@@ -151,28 +152,28 @@ class WireObserver(TimedObserver):
 
     def _follow_segment(self) -> None:
         if self._segment != self._log.segment:
-            self._throttle, self._sent, self._segment = Throttle(), Throttle(), self._log.segment
-            self._run = {node: Throttle() for node in self._run}
+            self._throttle, self._announcement_throttle, self._segment = Throttle(), Throttle(), self._log.segment
+            self._throttle_by_node = {node: Throttle() for node in self._throttle_by_node}
             self._log.record("wire", None, "wire.watch", {"addresses": self._vips})
 
-    def _read(self, source: Any, take: Callable[[ArpClaim, int], None]) -> None:
-        while (found := source.read()) is not None:
-            frame, t_ns = found
+    def _read(self, source: Any, handle: Callable[[ArpClaim, int], None]) -> None:
+        while (received := source.read()) is not None:
+            frame, t_ns = received
             claim = dissect(frame)
             if claim is None or claim.ip not in self._vips:
                 continue
             self._follow_segment()
-            take(claim, t_ns)
+            handle(claim, t_ns)
 
-    def _heard(self, claim: ArpClaim, t_ns: int) -> None:
-        if claim.ip not in self._machines and self._throttle.is_news(claim, t_ns):
+    def _on_bridge_claim(self, claim: ArpClaim, t_ns: int) -> None:
+        if claim.ip not in self._virtual_machine_ips and self._throttle.should_log(claim, t_ns):
             self._log.record("wire", node_of_mac(self._topology, claim.mac), "arp",
                              {"ip": claim.ip, "mac": claim.mac, "how": claim.how}, t_ns, frame_late_ns(self._log))
 
-    def _announced(self, node: str, claim: ArpClaim, t_ns: int) -> None:
-        if claim.ip in self._machines and self._run[node].is_news(claim, t_ns):
+    def _on_cable_claim(self, node: str, claim: ArpClaim, t_ns: int) -> None:
+        if claim.ip in self._virtual_machine_ips and self._throttle_by_node[node].should_log(claim, t_ns):
             self._log.record("wire", node, "arp", {"ip": claim.ip, "mac": claim.mac, "how": claim.how}, t_ns,
                              frame_late_ns(self._log))
-        if claim.how == "gratuitous" and self._sent.is_news(claim, t_ns):
+        if claim.how == "gratuitous" and self._announcement_throttle.should_log(claim, t_ns):
             self._log.record("wire", node, "arp.sent", {"ip": claim.ip, "mac": claim.mac}, t_ns,
                              frame_late_ns(self._log))

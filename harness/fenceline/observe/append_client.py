@@ -1,7 +1,7 @@
-"""The client that writes: numbered records, one after the other, through the service; and reads them back.
+"""The append workload: write numbered records through a service, one after the other, and read them back.
 
-A record's number is never used twice, whatever came of it: an append that got no answer may have happened or not, and
-only one that was acknowledged is a promise. What is written to is a ledger of our own, by HTTP, or a database.
+A record number is never reused. An append without a reply may or may not have happened, and only acknowledged records
+must survive. The service is Fenceline's ledger application (over HTTP) or a database.
 """
 
 from __future__ import annotations
@@ -13,35 +13,37 @@ from typing import Any, Protocol
 
 from fenceline.machines.network.protocols import Sockets
 from fenceline.model.topology import Topology
-from fenceline.observe.appends import Appends
-from fenceline.observe.ledger_http import HttpWriter
-from fenceline.observe.ledger_sql import SqlWriter
+from fenceline.observe.appends import AppendRecorder
+from fenceline.observe.http_writer import HttpWriter
+from fenceline.observe.sql_writer import SqlWriter
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from fenceline.observe.targets import Target, all_targets, told
+from fenceline.observe.targets import Target, all_targets, target_fields
 
 
 class Writer(Protocol):
-    """Writes to one service."""
+    """Appends records to one target of a service."""
 
     def start(self) -> None:
-        """Begins to write. May be repeated."""
+        """Start writing. Idempotent."""
 
     def stop(self) -> None:
-        """Stops writing; an append under way gets no event. May be repeated."""
+        """Stop writing. An append in progress gets no event. Idempotent."""
 
     def read(self, within: float) -> tuple[str, list[list[Any]]]:
-        """(who answered, [[id, node, sequence], ...]): all that is there, in its order; ``within`` seconds a step.
+        """Return (answering node, [[id, node, sequence], ...]) with all stored records in order.
+
+        ``within`` is the timeout of each network operation, in seconds.
 
         Raises:
-            OSError, ValueError: it could not be read, or is no ledger.
+            OSError, ValueError: If the records cannot be read or parsed.
         """
 
 
-class LedgerClient:
-    """Appends to every service that takes records; each append is an event ``append`` {service, id, ok, sent_ns, from,
-    error}. One that is active on all nodes is written to on each at the same time, and ``to`` says on which. Without
-    such a service it does nothing.
+class AppendClient:
+    """Appends to every service that supports it, and records an ``append`` event for each record.
+
+    A service that is active on all nodes is written to on each concurrently, and the event's ``to`` names the node.
     """
 
     def __init__(self, fabric: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop) -> None:
@@ -55,11 +57,11 @@ class LedgerClient:
             numbers = itertools.count(1)
             self._writers[name] = {}
             for target in targets:
-                appends = Appends(target, numbers, log, self._nodes)
+                appends = AppendRecorder(target, numbers, log, self._nodes)
                 self._writers[name][target] = (
-                    SqlWriter(target.where, appends, self._connector(target.where), log.clock)
+                    SqlWriter(target.endpoint, appends, self._connector(target.endpoint), log.clock)
                     if service.protocol == "mysql"
-                    else HttpWriter(target.where, appends, fabric.tcp_socket, log, loop))
+                    else HttpWriter(target.endpoint, appends, fabric.tcp_socket, log, loop))
 
     @property
     def services(self) -> tuple[str, ...]:
@@ -67,16 +69,16 @@ class LedgerClient:
         return tuple(self._writers)
 
     def start(self) -> None:
-        """Begins to write. May be repeated."""
-        for writer in self._each():
+        """Start writing. Idempotent."""
+        for writer in self._all_writers():
             writer.start()
 
     def stop(self) -> None:
-        """Stops writing. May be repeated."""
-        for writer in self._each():
+        """Stop writing. Idempotent."""
+        for writer in self._all_writers():
             writer.stop()
 
-    def _each(self) -> list[Writer]:
+    def _all_writers(self) -> list[Writer]:
         return [writer for writers in self._writers.values() for writer in writers.values()]
 
     def _connector(self, target: tuple[str, int]) -> Callable[[float], socket.socket]:
@@ -92,9 +94,10 @@ class LedgerClient:
         return connect
 
     def read_back(self, service: str, within: float = 10.0) -> bool:
-        """Reads the ledger of ``service`` through each of its addresses and records ``ledger.read`` {service, sent_ns,
-        from, records: [[id, node, sequence], ...]}, or ``ledger.unread`` {service, error}. Returns whether any was
-        read."""
+        """Read the records of ``service`` through each of its addresses, and return whether any read succeeded.
+
+        Each read is recorded as ``ledger.read`` or ``ledger.unread``.
+        """
         return any([self._read(target, writer, within) for target, writer in self._writers[service].items()])
 
     def _read(self, target: Target, writer: Writer, within: float) -> bool:
@@ -103,8 +106,8 @@ class LedgerClient:
             node, records = writer.read(within)
         except (OSError, ValueError) as error:
             self._log.record("client", None, "ledger.unread", {
-                "service": target.service, "error": str(error)} | told(target))
+                "service": target.service, "error": str(error)} | target_fields(target))
             return False
         self._log.record("client", node if node in self._nodes else None, "ledger.read", {
-            "service": target.service, "sent_ns": sent_ns, "from": node, "records": records} | told(target))
+            "service": target.service, "sent_ns": sent_ns, "from": node, "records": records} | target_fields(target))
         return True

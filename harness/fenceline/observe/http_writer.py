@@ -1,4 +1,4 @@
-"""Writes numbered records to the ledger of harness/fenceline/guest/ledger.py: one request each."""
+"""Append numbered records to Fenceline's ledger application over HTTP, one request per record."""
 
 from __future__ import annotations
 
@@ -9,30 +9,30 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
-from fenceline.observe.appends import INTERVAL, PATIENCE, Appends
-from fenceline.observe.dialogue import Reply
+from fenceline.observe.appends import APPEND_INTERVAL_S, APPEND_TIMEOUT_S, AppendRecorder
+from fenceline.observe.dialogue import HttpResponse
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import READ, WRITE, ObserverLoop
 from fenceline.observe.timed import TimedObserver
 
-_LARGEST = 64 << 20  # bytes of a ledger
+_MAX_BYTES = 64 << 20  # of all records together
 
 
 class _Append:
     def __init__(self, number: int, sock: socket.socket, sent_ns: int) -> None:
         self.number, self.socket, self.sent_ns = number, sock, sent_ns
-        self.reply = Reply()
+        self.reply = HttpResponse()
 
 
 class HttpWriter(TimedObserver):
-    """Writes to the ledger at ``target``, with sockets that ``make_socket`` makes."""
+    """Appends to the ledger application at ``target``, with sockets from ``make_socket``."""
 
-    interval = INTERVAL
+    interval = APPEND_INTERVAL_S
 
-    def __init__(self, target: tuple[str, int], appends: Appends, make_socket: Callable[[], socket.socket],
+    def __init__(self, target: tuple[str, int], appends: AppendRecorder, make_socket: Callable[[], socket.socket],
                  log: EventLog, loop: ObserverLoop) -> None:
         super().__init__(log, loop)
-        self._target, self._appends, self._socket = target, appends, make_socket
+        self._target, self._appends, self._make_socket = target, appends, make_socket
         self._pending: _Append | None = None
 
     def _close(self) -> None:
@@ -41,23 +41,23 @@ class HttpWriter(TimedObserver):
             self._pending.socket.close()
             self._pending = None
 
-    def _turn(self) -> None:
+    def _tick(self) -> None:
         append = self._pending
         if append is None:
             self._append()
-        elif self._log.clock.now_ns() - append.sent_ns > PATIENCE * 1e9:
-            self._finish(append, error=f"no answer within {PATIENCE:g} s")
+        elif self._log.clock.now_ns() - append.sent_ns > APPEND_TIMEOUT_S * 1e9:
+            self._finish(append, error=f"no answer within {APPEND_TIMEOUT_S:g} s")
 
     def _append(self) -> None:
-        append = self._pending = _Append(self._appends.next(), self._socket(), self._log.clock.now_ns())
+        append = self._pending = _Append(self._appends.next_number(), self._make_socket(), self._log.clock.now_ns())
         append.socket.setblocking(False)
         code = append.socket.connect_ex(self._target)
         if code in (0, errno.EINPROGRESS):
-            self._loop.add(append.socket, lambda: self._connected(append), WRITE)
+            self._loop.add(append.socket, lambda: self._on_connected(append), WRITE)
         else:
             self._finish(append, error=os.strerror(code))
 
-    def _connected(self, append: _Append) -> None:
+    def _on_connected(self, append: _Append) -> None:
         code = append.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if code:
             self._finish(append, error=os.strerror(code))
@@ -68,9 +68,9 @@ class HttpWriter(TimedObserver):
         except OSError as error:
             self._finish(append, error=error.strerror)
             return
-        self._loop.add(append.socket, lambda: self._readable(append), READ)
+        self._loop.add(append.socket, lambda: self._on_readable(append), READ)
 
-    def _readable(self, append: _Append) -> None:
+    def _on_readable(self, append: _Append) -> None:
         try:
             answer = append.reply.feed(append.socket.recv(65536))
         except (BlockingIOError, InterruptedError):
@@ -86,36 +86,36 @@ class HttpWriter(TimedObserver):
         self._pending = None
         self._loop.remove(append.socket)
         append.socket.close()
-        self._appends.ended(append.number, append.sent_ns, ok, node, error)
+        self._appends.record_result(append.number, append.sent_ns, ok, node, error)
 
     def read(self, within: float) -> tuple[str, list[list[Any]]]:
-        """The whole ledger.
+        """Return the answering node and all records.
 
         Raises:
-            OSError, ValueError: it could not be read.
+            OSError, ValueError: If they cannot be read.
         """
-        with self._socket() as sock:
+        with self._make_socket() as sock:
             sock.settimeout(within)
             sock.connect(self._target)
             sock.sendall(b"GET /ledger HTTP/1.0\r\n\r\n")
-            reply = Reply(_LARGEST)
+            reply = HttpResponse(_MAX_BYTES)
             while (answer := reply.feed(sock.recv(1 << 16))) is None:
                 pass
-        if len(reply.body) >= _LARGEST:
-            raise ValueError(f"a ledger of more than {_LARGEST} bytes")
+        if len(reply.body) >= _MAX_BYTES:
+            raise ValueError(f"a ledger of more than {_MAX_BYTES} bytes")
         if answer[0] != 200:
             raise ValueError(f"the ledger was not given: status {answer[0]}")
         return answer[1], parse_records(reply.body.decode("ascii", errors="replace"))
 
 
 def parse_records(ledger: str) -> list[list[Any]]:
-    """``parse_record`` of each line. Zeros that a line begins with are one of their own: a hole in the file."""
+    """Parse each line with ``parse_record``. Leading NUL bytes are a hole in the file, and count as their own line."""
     return [parse_record(line) for line in re.sub(r"(?m)^\0+(?=[^\0\n])", "\\g<0>\n", ledger).splitlines()]
 
 
 def parse_record(line: str) -> list[Any]:
-    """[id, node, sequence] of a ledger's line; a line that is none is [null, line, null]: the judge's to say."""
-    words = line.split(" ")
-    if len(words) == 3 and words[0].isdigit() and words[2].isdigit():
-        return [int(words[0]), words[1], int(words[2])]
+    """Return [id, node, sequence] of a record. A malformed line gives [None, line, None], for the judge to assess."""
+    fields = line.split(" ")
+    if len(fields) == 3 and fields[0].isdigit() and fields[2].isdigit():
+        return [int(fields[0]), fields[1], int(fields[2])]
     return [None, line[:200], None]

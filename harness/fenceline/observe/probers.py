@@ -1,0 +1,39 @@
+"""The prober of each protocol: the dialogue on one connection, and the interval between probes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from fenceline.observe.command import CommandDialogue
+from fenceline.observe.dialogue import Dialogue, HttpDialogue
+from fenceline.observe.mysql import MysqlDialogue
+from fenceline.observe.pgsql import PgsqlDialogue
+from fenceline.observe.redis import RedisDialogue
+
+
+@dataclass(frozen=True, slots=True)
+class Prober:
+    """How to probe one protocol.
+
+    Attributes:
+        dialogue: Makes a dialogue from the service's name and its request. None if connecting is the whole probe.
+        interval: Seconds between two probes of a service. An outage appears up to one interval too long at each end,
+            and the target error is 20 ms at p95 (benchmarks/failover_error.py). Database probes cost more.
+    """
+
+    dialogue: Callable[[str, str | None], Dialogue] | None
+    interval: float = 0.008
+
+
+PROBERS: dict[str, Prober] = {
+    "http": Prober(HttpDialogue),
+    "tcp": Prober(None),
+    "mysql": Prober(MysqlDialogue, 0.012),
+    # PostgreSQL forks for each connection. At 50 per second, the resource agent's monitor on a User-Mode Linux guest
+    # runs into its timeout of 20 s.
+    "pgsql": Prober(PgsqlDialogue, 0.250),
+    "redis": Prober(RedisDialogue),
+    # each probe starts a process
+    "command": Prober(CommandDialogue, 0.500),
+}
