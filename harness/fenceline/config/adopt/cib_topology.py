@@ -24,7 +24,7 @@ from fenceline.config.adopt.stubs import Stub
 from fenceline.config.adopt.volumes import NFS_DEVICE, NFS_HOST, STORAGE_HOST, Volumes, monitor_setting
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.names import identifier
-from fenceline.config.convert.votequorum import QUORUM_HOST
+from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.core.errors import FencelineError
 from fenceline.model.placement_rules import find_cycle
 from fenceline.model.units import format_duration

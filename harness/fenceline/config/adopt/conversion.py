@@ -15,7 +15,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
-from fenceline.config.convert.vrrp import OWNER, priority_of
+from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, priority_of
 from fenceline.config.lint.keepalived.vrrp_instances import proxy_weight
 from fenceline.model.units import format_duration
 
@@ -53,7 +53,7 @@ def _copy_vrrp_settings(config: SourceConfig, raw: dict[str, Any]) -> None:
         return  # One file is used for all directors.
     instances = [[block for block in file.root.all("vrrp_instance") if block.body is not None] for file in files]
     priorities = [{priority_of(block) for block in per_director} for per_director in instances]
-    if all(len(per_director) == 1 and max(per_director) < OWNER for per_director in priorities):
+    if all(len(per_director) == 1 and max(per_director) < OWNER_PRIORITY for per_director in priorities):
         raw["stack"]["priorities"] = {name: min(per_director) for name, per_director in zip(names, priorities, strict=True)}
     masters = [name for name, per_director in zip(names, instances, strict=True) if per_director and all(
         (state := block.last("state")) is not None and state.value == "MASTER" for block in per_director)]

@@ -9,7 +9,7 @@ from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.source.source_config import BlockFile
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.votequorum import QUORUM_HOST
+from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 

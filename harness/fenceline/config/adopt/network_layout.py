@@ -16,7 +16,7 @@ from fenceline.config.source.source_config import SourceConfig, interfaces_of, n
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft_resources import FALLBACK_NETWORK
 from fenceline.config.formats.names import identifier
-from fenceline.config.convert.votequorum import QUORUM_HOST
+from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.model.units import format_duration
 
 #: The dummy interface for IPv6 addresses. The fabric's networks are IPv4 only.

@@ -16,10 +16,10 @@ from fenceline.config.formats.cib.values import (
     read_settings,
 )
 from fenceline.config.convert.cman import below_pacemaker
-from fenceline.config.convert.corosync import are_addresses, import_corosync, nodes_in, parse_corosync
+from fenceline.config.convert.pacemaker.corosync import are_listed_by_address, import_corosync, nodelist_nodes, parse_corosync
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.fencedevices import hosts_of
-from fenceline.config.convert.hacf import messaging
+from fenceline.config.formats.ha_cf import as_corosync_conf
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.formats.cib.upgrade import upgrade_cib
 from fenceline.config.convert.operations import USUAL
@@ -54,8 +54,8 @@ def import_cib(draft: Draft, source: Source, root: Element,
     named = expand_tags(found)
     resolve_references(draft, source, found)
     ids = _nodes(draft, source, found)
-    listed = nodes_in(corosync[1]) if corosync else []
-    if not draft.cluster_nodes and (not listed or are_addresses(listed)):
+    listed = nodelist_nodes(corosync[1]) if corosync else []
+    if not draft.cluster_nodes and (not listed or are_listed_by_address(listed)):
         who, names = mentioned(found, draft.drbd_hosts, len(listed))
         for name, line in names.items():
             draft.note(source.name, f"it lists no node: here they are those that {who} name: {', '.join(names)}")
@@ -200,7 +200,7 @@ def corosync_of(draft: Draft, files: Files) -> tuple[Source, Directive] | None:
     for one in files.get("corosync.conf", ()):
         return one, parse_corosync(one)
     for one in files.get("ha.cf", ()):
-        return one, messaging(draft, one)
+        return one, as_corosync_conf(draft, one)
     for one in files.get("cluster.conf", ()):
         return one, below_pacemaker(draft, one)
     return None

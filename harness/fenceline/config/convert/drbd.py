@@ -1,7 +1,7 @@
-"""drbd.conf and *.res (DRBD 8.3 and 8.4 syntax) as storage of a topology; see drbd.conf(5).
+"""Convert drbd.conf and *.res files (DRBD 8.3 and 8.4 syntax) to the storage of a topology; see drbd.conf(5).
 
-Read before the cluster's own file, so that the devices in that are known; what depends on the cluster (who its members
-are, whether it fences) is settled after it.
+They are read before the cluster's main file, so that its devices are known. Settings that depend on the cluster (its
+members, whether it fences) are checked afterwards.
 """
 
 from __future__ import annotations
@@ -25,184 +25,179 @@ _AFTER_SPLIT = {
     "after-sb-1pri": ("disconnect", "consensus", "violently-as0p", "discard-secondary", "call-pri-lost-after-sb"),
     "after-sb-2pri": ("disconnect", "violently-as0p", "call-pri-lost-after-sb")}
 _FENCING = ("dont-care", "resource-only", "resource-and-stonith")
-#: {option: (field, seconds in a unit, least, most)}
+#: {option: (topology field, seconds per unit, minimum, maximum)}
 _TIMES = {"timeout": ("timeout", 0.1, 0.1, 60.0), "connect-int": ("connect_int", 1.0, 1.0, 120.0),
           "ping-int": ("ping_int", 1.0, 1.0, 120.0)}
-#: What has no bearing here: where data and metadata are, addresses, who is told.
-_SILENT = frozenset({"floating", "device", "disk", "meta-disk", "flexible-meta-disk", "address", "node-id",
+#: Options that are irrelevant to a topology, such as device paths and addresses.
+_IRRELEVANT_OPTIONS = frozenset({"floating", "device", "disk", "meta-disk", "flexible-meta-disk", "address", "node-id",
                      "usage-count", "become-primary-on"})
-#: Handlers that the cluster brings along itself.
-_OWN_HANDLERS = ("crm-fence-peer", "crm-unfence-peer")
+#: Handlers that Fenceline configures itself.
+_BUILT_IN_HANDLERS = ("crm-fence-peer", "crm-unfence-peer")
 _SECTIONS = ("net", "disk", "syncer", "options", "startup", "handlers")
-#: What DRBD 9 says of two hosts: here there are no others.
+#: DRBD 9 sections for a pair of hosts. A topology has only one pair.
 _CONNECTIONS = ("connection", "connection-mesh")
 
 
 @dataclass
-class Mirrors:
-    """What was read: {host: where it is named}, and where each resource stands."""
+class DrbdFiles:
+    """The hosts and the resources in the DRBD files, each with its location."""
 
     hosts: dict[str, str] = field(default_factory=dict)
-    places: dict[str, str] = field(default_factory=dict)
-    #: Those that have a disk of some resource.
+    resource_locations: dict[str, str] = field(default_factory=dict)
+    #: The hosts that have a disk for some resource.
     replicas: set[str] = field(default_factory=set)
 
-    def settle(self, draft: Draft) -> None:
-        """Checks the resources against the cluster that they are in."""
+    def reconcile(self, draft: Draft) -> None:
+        """Check the resources against the converted cluster, and adjust their fencing policy."""
         raw = draft.raw
-        for host, place in self.hosts.items():
+        for host, location in self.hosts.items():
             if draft.known_node(host) is None and (host in self.replicas or not self.replicas):
-                draft.note(place, f"{host} is no node of the cluster: its half is that of another")
-        used = {part.get("drbd") for service in raw["services"].values() for part in service["group"]}
-        for one in raw.get("storage", {}).get("drbd", ()):
-            place = self.places.get(one["name"])
-            if place is None:
-                continue  # named by the cluster's file only
-            if one["name"] not in used:
-                draft.note(place, f"the resource {one['name']} is mounted by no service")
-            wanted = one.get("fencing", "dont-care")
+                draft.note(location, f"{host} is not a node of the cluster: another node holds its replica")
+        used = {mount.get("drbd") for service in raw["services"].values() for mount in service["group"]}
+        for resource in raw.get("storage", {}).get("drbd", ()):
+            location = self.resource_locations.get(resource["name"])
+            if location is None:
+                continue  # only the cluster's main file names it
+            if resource["name"] not in used:
+                draft.note(location, f"the resource {resource['name']} is mounted by no service")
+            wanted = resource.get("fencing", "dont-care")
             if wanted != "dont-care" and raw["stack"]["kind"] != "pacemaker":
-                one["fencing"] = "dont-care"
-                draft.note(place, f"fencing {wanted}: dont-care, as {raw['stack']['kind']} has nothing that keeps an "
-                                  "outdated replica from being promoted")
+                resource["fencing"] = "dont-care"
+                draft.note(location, f"fencing {wanted}: dont-care, because {raw['stack']['kind']} cannot keep an outdated replica from being promoted")
             elif wanted == "resource-and-stonith" and raw["fencing"]["method"] == "none":
-                one["fencing"] = "resource-only"
-                draft.note(place, f"fencing {wanted}: resource-only, as the cluster fences nobody")
+                resource["fencing"] = "resource-only"
+                draft.note(location, f"fencing {wanted}: resource-only, because the cluster has no fencing")
 
 
-def import_drbd(draft: Draft, sources: Sequence[Source]) -> Mirrors:
-    """Puts the resources of all files into the storage of ``draft``.
+def import_drbd(draft: Draft, sources: Sequence[Source]) -> DrbdFiles:
+    """Add the resources of all DRBD files to the storage of ``draft``.
 
     Raises:
-        FencelineError: an argument is none.
+        FencelineError: If a value is invalid.
     """
-    mirrors = Mirrors()
+    drbd = DrbdFiles()
     parsed = [(source, parse_blocks(source, "#", by_line=False)) for source in sources]
-    commons = [(source, one) for source, root in parsed for one in root.all("common")]
-    resources = [(source, one) for source, root in parsed for one in root.all("resource")
-                 if one.body is not None and len(one.words) > 1]
+    commons = [(source, directive) for source, root in parsed for directive in root.all("common")]
+    resources = [(source, directive) for source, root in parsed for directive in root.all("resource")
+                 if directive.body is not None and len(directive.words) > 1]
     for source, root in parsed:
-        for one in root.body:
-            if one.name == "include" and not find_included(one.value, source, sources):
-                draft.note(source.at(one.line), f"include {one.value}: not read: give those files along")
-            elif one.name not in ("common", "resource", "global", "include"):
-                draft.note(source.at(one.line), f"{' '.join(one.words)}: not expressed")
-    for source, one in commons:
-        _unread(draft, source, one)
-    for source, one in resources:
-        if below := one.last("stacked-on-top-of"):
-            draft.note(source.at(one.line), f"{one.value} is stacked on {below.value}, and copied to a third place: "
-                                            f"there is none: what is on it is on {below.value} here")
+        for directive in root.body:
+            if directive.name == "include" and not find_included(directive.value, source, sources):
+                draft.note(source.at(directive.line), f"include {directive.value}: not read: give those files as well")
+            elif directive.name not in ("common", "resource", "global", "include"):
+                draft.note(source.at(directive.line), f"{' '.join(directive.words)}: not expressed")
+    for source, directive in commons:
+        _note_unknown_options(draft, source, directive)
+    for source, directive in resources:
+        if lower := directive.last("stacked-on-top-of"):
+            draft.note(source.at(directive.line), f"{directive.value} is stacked on {lower.value}, to replicate to a third site: the topology has no third site, and uses {lower.value} directly")
         else:
-            _resource(draft, source, one, commons, mirrors)
-    for _, one in resources:
-        if (below := one.last("stacked-on-top-of")) and (name := draft.drbd_devices.get(f"drbddisk::{below.value}")):
-            draft.drbd_devices |= dict.fromkeys((*devices_of(one), f"drbddisk::{one.value}"), name)
-    if not mirrors.places:
-        draft.note(sources[0].name, "it has no resource: give the *.res files along")
-    draft.drbd_hosts = mirrors.hosts
-    return mirrors
+            _import_resource(draft, source, directive, commons, drbd)
+    for _, directive in resources:
+        if (lower := directive.last("stacked-on-top-of")) and (name := draft.drbd_devices.get(f"drbddisk::{lower.value}")):
+            draft.drbd_devices |= dict.fromkeys((*device_paths(directive), f"drbddisk::{directive.value}"), name)
+    if not drbd.resource_locations:
+        draft.note(sources[0].name, "the file defines no resource: give the *.res files as well")
+    draft.drbd_hosts = drbd.hosts
+    return drbd
 
 
-def mount_alone(draft: Draft, mirrors: Mirrors) -> None:
-    """A cluster around resources of which no file says who uses them: Pacemaker, which mounts each somewhere."""
-    with_disk = {host: place for host, place in mirrors.hosts.items() if host in mirrors.replicas}
-    hosts = with_disk if len(with_disk) == 2 else mirrors.hosts
+def _build_default_cluster(draft: Draft, drbd: DrbdFiles) -> None:
+    """Build a Pacemaker cluster that mounts each resource, for when only DRBD files were given."""
+    with_disk = {host: location for host, location in drbd.hosts.items() if host in drbd.replicas}
+    hosts = with_disk if len(with_disk) == 2 else drbd.hosts
     if not hosts:
-        raise draft.error_with_notes("no resource names its hosts (on HOST { ... }): give the whole of drbd.conf")
-    for host, place in hosts.items():
-        draft.node(host, place)
+        raise draft.error_with_notes("no resource names its hosts (on HOST { ... }): give the complete drbd.conf")
+    for host, location in hosts.items():
+        draft.node(host, location)
     draft.raw["stack"] = {"kind": "pacemaker", "quorum": {"policy": "two_node" if len(draft.cluster_nodes) == 2 else
                                                           "majority"}}
     draft.raw["fencing"] = {"method": "ipmi"}
-    for name, place in mirrors.places.items():
-        draft.note(place, f"no file of a cluster is there: Pacemaker promotes {name}, and mounts it on /srv/{name}")
-        draft.service(name, place, [{"kind": "filesystem", "drbd": name, "mountpoint": f"/srv/{name}"}],
+    for name, location in drbd.resource_locations.items():
+        draft.note(location, f"no cluster configuration was given: Pacemaker promotes {name}, and mounts it on /srv/{name}")
+        draft.service(name, location, [{"kind": "filesystem", "drbd": name, "mountpoint": f"/srv/{name}"}],
                       {"ordered": False})
 
 
-def _resource(draft: Draft, source: Source, block: Directive, commons: Iterable[tuple[Source, Directive]],
-              mirrors: Mirrors) -> None:
-    config = block.words[1]
-    hosts = [one for one in block.all("on") if one.body is not None]
-    for one in hosts:
-        for host in one.words[1:]:
-            mirrors.hosts.setdefault(host, source.at(one.line))
-    for one in block.all("floating"):
-        mirrors.hosts.setdefault(one.words[1].rpartition(":")[0] if len(one.words) > 1 else config,
-                                 source.at(one.line))
+def _import_resource(draft: Draft, source: Source, block: Directive, commons: Iterable[tuple[Source, Directive]],
+              drbd: DrbdFiles) -> None:
+    resource_name = block.words[1]
+    hosts = [directive for directive in block.all("on") if directive.body is not None]
+    for directive in hosts:
+        for host in directive.words[1:]:
+            drbd.hosts.setdefault(host, source.at(directive.line))
+    for directive in block.all("floating"):
+        drbd.hosts.setdefault(directive.words[1].rpartition(":")[0] if len(directive.words) > 1 else resource_name,
+                                 source.at(directive.line))
     if not hosts and not any(block.all("floating")):
-        draft.note(source.at(block.line), f"the resource {config} names no host (`on`): the cluster's two nodes")
-    settings = _settings(draft, [*commons, (source, block)])
-    for one in hosts:
-        if any(inner.value == "none" for part in (one, *one.all("volume")) for inner in part.all("disk")):
-            draft.note(source.at(one.line), f"{one.value} has no disk of {config}: it is there to decide: not "
-                                            "expressed")
+        draft.note(source.at(block.line), f"the resource {resource_name} names no host (`on`): the cluster's two nodes are used")
+    settings = _convert_options(draft, [*commons, (source, block)])
+    for directive in hosts:
+        if any(inner.value == "none" for section in (directive, *directive.all("volume")) for inner in section.all("disk")):
+            draft.note(source.at(directive.line), f"{directive.value} has no disk for {resource_name}: a diskless tie breaker is not expressed")
         else:
-            mirrors.replicas |= set(one.words[1:])
-    told = [one for part in (block, *hosts) for one in part.all("volume") if one.body is not None]
-    volumes = list(dict.fromkeys(one.words[1] for one in told if len(one.words) > 1))
-    names = {number: identifier(config if len(volumes) < 2 else f"{config}-{number}", "resource")
+            drbd.replicas |= set(directive.words[1:])
+    volume_blocks = [directive for section in (block, *hosts) for directive in section.all("volume") if directive.body is not None]
+    volumes = list(dict.fromkeys(directive.words[1] for directive in volume_blocks if len(directive.words) > 1))
+    names = {number: identifier(resource_name if len(volumes) < 2 else f"{resource_name}-{number}", "resource")
              for number in volumes or ["0"]}
-    before = {name for path, name in draft.drbd_devices.items() if path.startswith(f"/dev/drbd/by-res/{config}/")}
-    if before - set(names.values()):
-        raise FencelineError(f"{source.at(block.line)}: the resource {config} is there twice, with other volumes: "
-                             "give one of them, in a file of its own")
+    existing = {name for path, name in draft.drbd_devices.items() if path.startswith(f"/dev/drbd/by-res/{resource_name}/")}
+    if existing - set(names.values()):
+        raise FencelineError(f"{source.at(block.line)}: the resource {resource_name} is defined twice, with different volumes: give only one definition")
     for number, name in names.items():
-        where = [block, *hosts, *(one for one in told if one.words[1:] == (number,))]
-        for device in sorted({device for one in where for device in _devices(one)}):
+        sections = [block, *hosts, *(directive for directive in volume_blocks if directive.words[1:] == (number,))]
+        for device in sorted({device for directive in sections for device in section_device_paths(directive)}):
             draft.drbd_devices[device] = name
         if number == "0":
-            draft.drbd_devices[f"drbddisk::{config}"] = name
-            draft.drbd_devices[f"/dev/drbd/by-res/{config}"] = name
-        draft.drbd_devices[f"/dev/drbd/by-res/{config}/{number}"] = name
-        if name not in mirrors.places:
-            mirrors.places[name] = draft.drbd_locations[name] = source.at(block.line)
+            draft.drbd_devices[f"drbddisk::{resource_name}"] = name
+            draft.drbd_devices[f"/dev/drbd/by-res/{resource_name}"] = name
+        draft.drbd_devices[f"/dev/drbd/by-res/{resource_name}/{number}"] = name
+        if name not in drbd.resource_locations:
+            drbd.resource_locations[name] = draft.drbd_locations[name] = source.at(block.line)
             draft.raw["storage"].setdefault("drbd", []).append({"name": name, **settings})
     if len(volumes) > 1:
-        draft.note(source.at(block.line), f"{config} has {len(volumes)} volumes: a resource each, which are not "
-                                          "promoted as one")
-    _unread(draft, source, block)
+        draft.note(source.at(block.line), f"{resource_name} has {len(volumes)} volumes: each becomes a separate resource, and is promoted separately")
+    _note_unknown_options(draft, source, block)
 
 
-def devices_of(resource: Directive) -> set[str]:
-    """All that the devices of ``resource`` are called, whichever of its sections says so."""
-    found, rest = {f"/dev/drbd/by-res/{resource.words[1]}"}, [resource]
-    for block in rest:  # grows as it goes
-        found |= set(_devices(block))
-        rest += [one for one in block.body or () if one.body is not None]
+def device_paths(resource: Directive) -> set[str]:
+    """Return all device paths of ``resource``, from any of its sections."""
+    paths, queue = {f"/dev/drbd/by-res/{resource.words[1]}"}, [resource]
+    for block in queue:  # breadth first: the list grows during the loop
+        paths |= set(section_device_paths(block))
+        queue += [directive for directive in block.body or () if directive.body is not None]
         if block.name == "volume" and len(block.words) > 1:
-            found.add(f"/dev/drbd/by-res/{resource.words[1]}/{block.words[1]}")
-    return found | {f"/dev/drbd/by-res/{resource.words[1]}/0"}
+            paths.add(f"/dev/drbd/by-res/{resource.words[1]}/{block.words[1]}")
+    return paths | {f"/dev/drbd/by-res/{resource.words[1]}/0"}
 
 
-def _devices(block: Directive) -> Iterator[str]:
-    """What the device of a section is called: "/dev/drbd1", "minor 1", "/dev/drbd_r minor 1"."""
-    for one in block.all("device"):
-        words = one.words[1:]
+def section_device_paths(block: Directive) -> Iterator[str]:
+    """Yield the device paths in a section: "/dev/drbd1", "minor 1" or "/dev/drbd_r minor 1"."""
+    for directive in block.all("device"):
+        words = directive.words[1:]
         if words and words[0].startswith("/"):
             yield words[0]
         if "minor" in words[:-1]:
             yield f"/dev/drbd{words[words.index('minor') + 1]}"
 
 
-def _settings(draft: Draft, blocks: Iterable[tuple[Source, Directive]]) -> dict[str, Any]:
-    """The fields that the sections of ``blocks`` come to; later blocks win."""
-    found: dict[str, Any] = {"shared_secret": False}
+def _convert_options(draft: Draft, blocks: Iterable[tuple[Source, Directive]]) -> dict[str, Any]:
+    """Convert the options in ``blocks`` to topology fields. Later blocks override earlier ones."""
+    fields: dict[str, Any] = {"shared_secret": False}
     for source, block in blocks:
-        between = [one for connection in block.all(*_CONNECTIONS) for one in connection.all("net")]
-        for one in (block, *block.all("net", "disk", "syncer"), *between):
-            for option in one.body or ():
+        connection_nets = [directive for connection in block.all(*_CONNECTIONS) for directive in connection.all("net")]
+        for directive in (block, *block.all("net", "disk", "syncer"), *connection_nets):
+            for option in directive.body or ():
                 if option.body is None:
-                    found.update(_option(draft, source, one.name if one is not block else "", option))
-    return found
+                    fields.update(_convert_option(draft, source, directive.name if directive is not block else "", option))
+    return fields
 
 
-def _option(draft: Draft, source: Source, section: str, option: Directive) -> dict[str, Any]:
-    place, value = source.at(option.line), option.value
+def _convert_option(draft: Draft, source: Source, section: str, option: Directive) -> dict[str, Any]:
+    location, value = source.at(option.line), option.value
     if option.name == "protocol" and section in ("", "net"):
         if value not in ("A", "B", "C"):
-            raise FencelineError(f"{place}: protocol {value}: it must be A, B or C")
+            raise FencelineError(f"{location}: protocol {value}: it must be A, B or C")
         return {"protocol": value}
     if option.name == "allow-two-primaries":
         return {"dual_primary": value in ("", "yes")}
@@ -214,41 +209,41 @@ def _option(draft: Draft, source: Source, section: str, option: Directive) -> di
     if option.name in _AFTER_SPLIT and words and words[0] in _AFTER_SPLIT[option.name]:
         return {option.name.replace("-", "_"): words[0]}
     if option.name in _TIMES:
-        name, unit, least, most = _TIMES[option.name]
-        seconds = draft.parse_number(value, place) * unit
-        if not least <= seconds <= most:
-            draft.note(place, f"{option.name} {value}: {min(max(seconds, least), most):g} s in its place")
-        return {name: format_duration(min(max(seconds, least), most))}
+        name, unit, minimum, maximum = _TIMES[option.name]
+        seconds = draft.parse_number(value, location) * unit
+        if not minimum <= seconds <= maximum:
+            draft.note(location, f"{option.name} {value}: replaced by {min(max(seconds, minimum), maximum):g} s")
+        return {name: format_duration(min(max(seconds, minimum), maximum))}
     if option.name == "resync-rate" or (option.name == "rate" and section == "syncer"):
         match = re.fullmatch(r"(\d{1,9})([kKmMgG]?)", value)
         if not match or not int(match[1]):
-            raise FencelineError(f"{place}: {option.name} {value}: it must be a number with K, M or G")
-        # without a letter DRBD counts KiB
+            raise FencelineError(f"{location}: {option.name} {value}: it must be a number with K, M or G")
+        # DRBD's default unit is KiB.
         return {"resync_rate": parse_size(f"{match[1]}{match[2] or 'K'}".upper())}
     return {}
 
 
-def _unread(draft: Draft, source: Source, block: Directive) -> None:
-    """Says what of a resource, or of common, is nowhere in the topology."""
+def _note_unknown_options(draft: Draft, source: Source, block: Directive) -> None:
+    """Add a note for each option of a resource or ``common`` section that the topology does not have."""
     connections = list(block.all(*_CONNECTIONS))
     for section in (block, *block.all(*_SECTIONS, "on", "volume"), *connections,
-                    *(one for connection in connections for one in connection.all("net"))):
+                    *(directive for connection in connections for directive in connection.all("net"))):
         name = "" if section is block else section.name
-        for one in section.body or ():
-            if name in _CONNECTIONS and one.name in ("host", "hosts", "net"):
+        for directive in section.body or ():
+            if name in _CONNECTIONS and directive.name in ("host", "hosts", "net"):
                 continue
-            if one.body is not None and (name == "" or one.name == "volume"):
-                if one.name not in (*_SECTIONS, *_CONNECTIONS, "on", "volume"):
-                    draft.note(source.at(one.line), f"{' '.join(one.words)}: not expressed")
+            if directive.body is not None and (name == "" or directive.name == "volume"):
+                if directive.name not in (*_SECTIONS, *_CONNECTIONS, "on", "volume"):
+                    draft.note(source.at(directive.line), f"{' '.join(directive.words)}: not expressed")
                 continue
-            known = one.name in _SILENT and name in ("", "on", "volume", "startup") and one.value != "both"
-            known = known or bool(_option_is_known(name, one))
-            if name == "handlers" and any(word in one.value for word in _OWN_HANDLERS):
+            known = directive.name in _IRRELEVANT_OPTIONS and name in ("", "on", "volume", "startup") and directive.value != "both"
+            known = known or bool(_option_is_known(name, directive))
+            if name == "handlers" and any(word in directive.value for word in _BUILT_IN_HANDLERS):
                 continue
             if not known:
-                secret = one.name in ("shared-secret",)
-                words = one.name if secret else " ".join(one.words)
-                draft.note(source.at(one.line), f"{name + ': ' if name else ''}{words}: not expressed")
+                secret = directive.name in ("shared-secret",)
+                words = directive.name if secret else " ".join(directive.words)
+                draft.note(source.at(directive.line), f"{name + ': ' if name else ''}{words}: not expressed")
 
 
 def _option_is_known(section: str, option: Directive) -> bool:
@@ -266,21 +261,21 @@ def _option_is_known(section: str, option: Directive) -> bool:
 
 
 def _read_before(draft: Draft, sources: Sequence[Source]) -> Callable[[Draft], None]:
-    return import_drbd(draft, sources).settle
+    return import_drbd(draft, sources).reconcile
 
 
 def _read_alone(draft: Draft, sources: Sequence[Source]) -> None:
-    mirrors = import_drbd(draft, sources)
-    if not mirrors.places:
-        raise FencelineError(f"{sources[0].name} has no resource: give the *.res files along")
-    mount_alone(draft, mirrors)
-    mirrors.settle(draft)
+    drbd = import_drbd(draft, sources)
+    if not drbd.resource_locations:
+        raise FencelineError(f"{sources[0].name} defines no resource: give the *.res files as well")
+    _build_default_cluster(draft, drbd)
+    drbd.reconcile(draft)
     draft.finish()
 
 
 register_file_kind(FileKind(
     name="drbd.conf", order=50, label="drbd.conf (or *.res)", allows_several=True, read_before=_read_before,
     read_alone=_read_alone,
-    # others have blocks of these names, too: lvm.conf, with its equals signs; and nginx includes its *.conf
+    # Exclude lvm.conf, which has such blocks but with equals signs, and nginx, which includes *.conf.
     pattern=re.compile(r'^\s*((resource[ \t]+"?[\w.@:-]+"?|common|global)[ \t]*(#[^\n]*)?\s*\{(?!\s*[\w./]+\s*=)|'
                      r'include\s+"?[^;\n]*(\.res|(drbd|global_common)[^;\n/]*\.conf)"?\s*;)', re.MULTILINE)))

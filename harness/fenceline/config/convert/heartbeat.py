@@ -1,4 +1,4 @@
-"""ha.cf, haresources and authkeys as a topology; see ha.cf(5)."""
+"""Convert ha.cf, haresources and authkeys to a topology; see ha.cf(5)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 from fenceline.config.formats.cib.values import FALSE, TRUE
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.fencedevices import PRETENDERS, but_safe
-from fenceline.config.convert.hacf import MEDIA, SILENT, Line, directives_of, runs_pacemaker
+from fenceline.config.formats.ha_cf import MEDIA, IRRELEVANT_DIRECTIVES, HaCfLine, parse_ha_cf, runs_pacemaker
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.formats.names import identifier, is_address
 from fenceline.config.formats.source import Source
@@ -16,287 +16,277 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.units import format_duration
 
-_QUICKEST = 0.05  # the shortest keepalive that a topology takes (s)
+_MIN_KEEPALIVE_S = 0.05  # the shortest keepalive that a topology accepts
 TIMES = ("keepalive", "warntime", "deadtime", "initdead", "deadping")
-_READ = frozenset({*TIMES, "node", "udpport", "ucast", "mcast", "bcast", "serial", "ping", "ping_group", "respawn",
+_KNOWN_DIRECTIVES = frozenset({*TIMES, "node", "udpport", "ucast", "mcast", "bcast", "serial", "ping", "ping_group", "respawn",
                    "auto_failback", "nice_failback", "stonith", "stonith_host", "crm"})
-_MOST_LINKS = 8
-#: An address of haresources with the card that it is on: IPaddr::192.168.50.200/24/eth0:1
-_ON_CARD = re.compile(r"(?:^|::)([\d.]+)/(?:\d+/)?([A-Za-z][\w.]*)")
+_MAX_LINKS = 8
+#: An address in haresources with its interface: IPaddr::192.168.50.200/24/eth0:1
+_ADDRESS_WITH_INTERFACE = re.compile(r"(?:^|::)([\d.]+)/(?:\d+/)?([A-Za-z][\w.]*)")
 
 
 def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys: Source | None = None) -> Draft:
-    """Fills ``draft`` with what the files describe.
+    """Convert the Heartbeat files into ``draft``.
 
     Raises:
-        FencelineError: there are no nodes or no services in them, or an argument is none.
+        FencelineError: If they do not have two nodes and a service, or a value is invalid.
     """
-    settings = directives_of(ha_cf)
+    settings = parse_ha_cf(ha_cf)
     for line in settings.get("node", ()):
         for node in line.text.split():
-            draft.node(node, line.place)
+            draft.node(node, line.location)
     lines = _resource_lines(haresources)
     if not draft.cluster_nodes:
         raise FencelineError(f"{ha_cf.name} names no node: there must be `node` directives (autojoin can't be "
                              "imported)")
     if len(draft.cluster_nodes) != 2:
-        raise FencelineError(f"{settings['node'][0].place}: haresources are for two nodes, and there are "
+        raise FencelineError(f"{settings['node'][0].location}: haresources are for two nodes, and there are "
                              f"{len(draft.cluster_nodes)}: {', '.join(draft.cluster_nodes)}")
     if not lines:
         raise FencelineError(f"{haresources.name} names no service")
-    links = _links(draft, settings, lines)
-    draft.raw["stack"] = _stack(draft, ha_cf, settings)
-    _authkeys(draft, authkeys)
-    _fencing(draft, settings)
+    links = _count_links(draft, settings, lines)
+    draft.raw["stack"] = _convert_stack(draft, ha_cf, settings)
+    _import_authkeys(draft, authkeys)
+    _import_fencing(draft, settings)
     failback = _fails_back(settings)
-    for place, home, words in lines:
-        if draft.known_node(home) is None:
-            draft.note(place, f"{home} is no node of {ha_cf.name}: its line is left out")
+    for location, preferred_node, entries in lines:
+        if draft.known_node(preferred_node) is None:
+            draft.note(location, f"{preferred_node} is not a node of {ha_cf.name}: its line is left out")
             continue
         name = "service" if len(lines) == 1 else f"service-{len(draft.raw['services']) + 1}"
         group: list[dict[str, Any]] = []
-        mirrors: list[str] = []
-        groups: set[str] = set()
-        for word in words:
-            script, *arguments = word.split("::")
-            groups |= set(arguments[:1]) if script == "LVM" else set()
-            if script == "Filesystem" and mirrors and arguments and arguments[0] not in draft.drbd_devices and (
-                    arguments[0].startswith("/dev/drbd") or groups & set(arguments[0].split("/"))):
-                # no drbd.conf says so: one that was promoted before, or a volume on it
-                if len(mirrors) > 1:
-                    draft.note(place, f"nothing says which DRBD resource {arguments[0]} is, of {', '.join(mirrors)}: "
-                                      "taken in their order (give drbd.conf along)")
-                draft.drbd_devices[arguments[0]] = mirrors[0]
+        promoted: list[str] = []
+        volume_groups: set[str] = set()
+        for entry in entries:
+            script, *arguments = entry.split("::")
+            volume_groups |= set(arguments[:1]) if script == "LVM" else set()
+            if script == "Filesystem" and promoted and arguments and arguments[0] not in draft.drbd_devices and (
+                    arguments[0].startswith("/dev/drbd") or volume_groups & set(arguments[0].split("/"))):
+                # Without drbd.conf, assume a resource promoted earlier in the line, or a volume on it.
+                if len(promoted) > 1:
+                    draft.note(location, f"it is not known which DRBD resource {arguments[0]} is, of {', '.join(promoted)}: they are matched in order (give drbd.conf as well)")
+                draft.drbd_devices[arguments[0]] = promoted[0]
             mounted = draft.drbd_devices.get(arguments[0]) if script == "Filesystem" and arguments else None
-            mirrors = [one for one in mirrors if one != mounted]
-            part = _part(draft, word, place, group)
-            mirrors += [draft.drbd_devices[word]] if word in draft.drbd_devices else []
-            if part:
-                group.append(part)
-        first = draft.known_node(home)
+            promoted = [drbd_name for drbd_name in promoted if drbd_name != mounted]
+            resource = _convert_resource(draft, entry, location, group)
+            promoted += [draft.drbd_devices[entry]] if entry in draft.drbd_devices else []
+            if resource:
+                group.append(resource)
+        first = draft.known_node(preferred_node)
         order = [first, *(node for node in draft.cluster_nodes if node != first)]
-        draft.service(name, place, group, {"nodes": order, "failback": failback})
+        draft.service(name, location, group, {"nodes": order, "failback": failback})
     if not draft.raw["services"]:
-        raise draft.error_with_notes(f"{haresources.name}: nothing of its services can be expressed")
+        raise draft.error_with_notes(f"{haresources.name}: none of its services can be converted")
     return draft.finish(links)
 
 
-def _fails_back(settings: dict[str, list[Line]]) -> bool:
-    """``legacy`` is as good as on."""
+def _fails_back(settings: dict[str, list[HaCfLine]]) -> bool:
+    """Return whether resources fail back. ``auto_failback legacy`` counts as on."""
     return _is_legacy(settings) or any(line.text.lower() in TRUE for line in settings.get("auto_failback", ())[-1:])
 
 
-def _is_legacy(settings: dict[str, list[Line]]) -> bool:
-    """Whether auto_failback is ``legacy``, its default; nice_failback, its forerunner, switched it off."""
+def _is_legacy(settings: dict[str, list[HaCfLine]]) -> bool:
+    """Return whether ``auto_failback`` is ``legacy``. That is the default, unless the older ``nice_failback`` is on."""
     if "auto_failback" in settings:
         return settings["auto_failback"][-1].text.lower() == "legacy"
     return not any(line.text.lower() in TRUE for line in settings.get("nice_failback", ())[-1:])
 
 
 def _resource_lines(source: Source) -> list[tuple[str, str, list[str]]]:
-    """[(place, preferred node, resources)], continued lines joined."""
-    found, words, begun = [], [], 0
+    """Return (location, preferred node, resources) for each line of haresources, joining continuations."""
+    lines, words, start_line = [], [], 0
     for number, line in enumerate([*source.text.splitlines(), ""], 1):
         text = line.partition("#")[0].rstrip()
         if not words:
-            begun = number
+            start_line = number
         words += text.rstrip("\\").split()
         if words and not text.endswith("\\"):
-            found.append((source.at(begun), words[0], words[1:]))
+            lines.append((source.at(start_line), words[0], words[1:]))
             words = []
-    return found
+    return lines
 
 
-def _links(draft: Draft, settings: dict[str, list[Line]], lines: list[tuple[str, str, list[str]]]) -> int:
-    """The number of networks that carry heartbeats: a device each, whatever the medium on it."""
+def _count_links(draft: Draft, settings: dict[str, list[HaCfLine]], lines: list[tuple[str, str, list[str]]]) -> int:
+    """Return the number of heartbeat networks: one for each interface, whatever its medium."""
     devices: dict[str, str] = {}
-    for word in MEDIA:
-        for line in settings.get(word, ()):
+    for medium in MEDIA:
+        for line in settings.get(medium, ()):
             words = line.text.split()
-            # bcast takes several devices; of ucast each node has its line, and reads its own too
-            for device in words if word == "bcast" else words[:1]:
-                devices.setdefault(device, line.place)
-            if word == "ucast" and is_address(words[-1]):
-                draft.link_addresses[words[-1]] = line.place
-    # an address on the card of a link is in its network
-    draft.link_addresses |= {match[1]: devices[match[2]] for _, _, resources in lines for one in resources
-                    if (match := _ON_CARD.search(one)) and match[2] in devices}
-    if len(devices) > _MOST_LINKS:
-        draft.note(list(devices.values())[_MOST_LINKS], f"{len(devices)} links: {_MOST_LINKS} of them are here")
-    return max(1, min(len(devices), _MOST_LINKS))
+            # bcast takes several interfaces. ucast has a line for each node, all in one shared file.
+            for device in words if medium == "bcast" else words[:1]:
+                devices.setdefault(device, line.location)
+            if medium == "ucast" and is_address(words[-1]):
+                draft.link_addresses[words[-1]] = line.location
+    # An address on the interface of a link is in that link's network.
+    draft.link_addresses |= {match[1]: devices[match[2]] for _, _, resources in lines for resource in resources
+                    if (match := _ADDRESS_WITH_INTERFACE.search(resource)) and match[2] in devices}
+    if len(devices) > _MAX_LINKS:
+        draft.note(list(devices.values())[_MAX_LINKS], f"{len(devices)} links: only {_MAX_LINKS} are kept")
+    return max(1, min(len(devices), _MAX_LINKS))
 
 
-def _stack(draft: Draft, source: Source, settings: dict[str, list[Line]]) -> dict[str, Any]:
+def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLine]]) -> dict[str, Any]:
     stack: dict[str, Any] = {"kind": "heartbeat"}
     for key in TIMES:
         if key in settings:
-            stack[key] = format_duration(draft.parse_seconds(settings[key][-1].text, settings[key][-1].place))
-    _missing_times(draft, source, stack)
-    if draft.parse_seconds(stack["keepalive"], source.name) < _QUICKEST:
-        draft.note(settings["keepalive"][-1].place, f"keepalive {settings['keepalive'][-1].text}: "
-                                                    f"{format_duration(_QUICKEST)} is the quickest here")
-        stack["keepalive"] = format_duration(_QUICKEST)
+            stack[key] = format_duration(draft.parse_seconds(settings[key][-1].text, settings[key][-1].location))
+    _fill_default_times(draft, source, stack)
+    if draft.parse_seconds(stack["keepalive"], source.name) < _MIN_KEEPALIVE_S:
+        draft.note(settings["keepalive"][-1].location, f"keepalive {settings['keepalive'][-1].text}: the minimum in a topology is {format_duration(_MIN_KEEPALIVE_S)}")
+        stack["keepalive"] = format_duration(_MIN_KEEPALIVE_S)
     if "udpport" in settings:
-        stack["udpport"] = draft.parse_number(settings["udpport"][-1].text, settings["udpport"][-1].place)
+        stack["udpport"] = draft.parse_number(settings["udpport"][-1].text, settings["udpport"][-1].location)
     media = [word for word in settings if word in MEDIA]
     if media:
         stack["media"] = media[0]
         if media[0] == "mcast":
             words = settings["mcast"][0].text.split()
             if len(words) < 2:
-                raise FencelineError(f"{settings['mcast'][0].place}: mcast has no group: mcast DEVICE GROUP PORT TTL "
+                raise FencelineError(f"{settings['mcast'][0].location}: mcast has no group: mcast DEVICE GROUP PORT TTL "
                                      "LOOP")
             if not is_address(words[1]):
-                raise FencelineError(f"{settings['mcast'][0].place}: mcast: {words[1]} is no address of a group")
+                raise FencelineError(f"{settings['mcast'][0].location}: mcast: {words[1]} is not a group address")
             stack["mcast_group"] = words[1]
             if len(words) > 2:
-                stack["udpport"] = draft.parse_number(words[2], settings["mcast"][0].place)
+                stack["udpport"] = draft.parse_number(words[2], settings["mcast"][0].location)
     for word in media[1:]:
         for line in settings[word]:
-            draft.note(line.place, f"{word} {line.text}: heartbeats travel by {media[0]} there, as on the first link")
+            draft.note(line.location, f"{word} {line.text}: the topology uses {media[0]}, as on the first link")
     for line in settings.get("serial", ()):
-        draft.note(line.place, f"serial {line.text}: there are no serial lines between the machines")
-    _pings(draft, settings, stack)
+        draft.note(line.location, f"serial {line.text}: there are no serial lines between the machines")
+    _import_pings(draft, settings, stack)
     for line in settings.get("respawn", ()):
         is_ipfail = any(word.endswith("/ipfail") for word in line.text.split()[1:2])
         if is_ipfail and not {"ping", "ping_group"} & stack.keys():
-            draft.note(line.place, "ipfail: left out: without a ping node it does nothing")
+            draft.note(line.location, "ipfail: left out: without a ping node it does nothing")
         elif is_ipfail and _is_legacy(settings):
-            draft.note(line.place, "ipfail: left out: it ends at once where auto_failback is legacy, as it is where "
-                                   "nothing is said")
+            draft.note(line.location, "ipfail: left out: it exits at once when auto_failback is legacy, which is the default")
         elif is_ipfail:
             stack["ipfail"] = True
         else:
-            draft.note(line.place, f"respawn {line.text}: left out")
+            draft.note(line.location, f"respawn {line.text}: left out")
     for line in settings.get("crm", ()):
         if line.text.lower() not in FALSE:
-            draft.note(line.place, f"crm {line.text}: with a resource manager heartbeat has no haresources; imported "
-                                   "without")
+            draft.note(line.location, f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the resource manager")
     for line in settings.get("autojoin", ()):
         if line.text.lower() != "none":
-            draft.note(line.place, f"autojoin {line.text}: others may join there: here the nodes are those that are "
-                                   "listed")
+            draft.note(line.location, f"autojoin {line.text}: the topology has only the listed nodes")
     if not media and "serial" not in settings:
-        draft.note(source.name, "it names no link (bcast, ucast, mcast), and heartbeat does not start so: here it has "
-                                "one")
+        draft.note(source.name, "the file names no link (bcast, ucast, mcast), so heartbeat refuses to start: the topology has one link")
     for word, lines in settings.items():
-        if word not in _READ and word not in SILENT:
+        if word not in _KNOWN_DIRECTIVES and word not in IRRELEVANT_DIRECTIVES:
             for line in lines:
-                draft.note(line.place, f"{word} {line.text}".rstrip() + ": not expressed")
+                draft.note(line.location, f"{word} {line.text}".rstrip() + ": not expressed")
     return stack
 
 
-def _pings(draft: Draft, settings: dict[str, list[Line]], stack: dict[str, Any]) -> None:
+def _import_pings(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict[str, Any]) -> None:
     for line in settings.get("ping", ()):
         stack["ping"] = [CLIENT_NAME]
-        draft.note(line.place, f"ping {line.text}: in its place Fenceline's own address among the clients is pinged")
+        draft.note(line.location, f"ping {line.text}: replaced by Fenceline's own address on the client network")
     for line in settings.get("ping_group", ()):
         group, _, addresses = line.text.partition(" ")
         stack.setdefault("ping_group", {})[identifier(group, "group")] = [CLIENT_NAME]
-        draft.note(line.place, f"ping_group {group} ({addresses}): Fenceline's own address among the clients is "
-                               "pinged in their place")
+        draft.note(line.location, f"ping_group {group} ({addresses}): replaced by Fenceline's own address on the client network")
 
 
-def _missing_times(draft: Draft, source: Source, stack: dict[str, Any]) -> None:
-    """ha.cf may leave times out; heartbeat takes these then (its config.c)."""
+def _fill_default_times(draft: Draft, source: Source, stack: dict[str, Any]) -> None:
+    """Fill in the times that ha.cf omits with Heartbeat's defaults (from its config.c)."""
     seconds = {key: draft.parse_seconds(stack[key], source.name) for key in TIMES if key in stack}
     seconds.setdefault("keepalive", 1.0)
     deadtime = seconds.setdefault("deadtime", 30.0)
     seconds.setdefault("warntime", deadtime / 2)
-    # as long as deadtime above 10 s; a topology wants it longer
+    # Above 10 s, Heartbeat uses deadtime itself, but a topology requires a longer initdead.
     seconds.setdefault("initdead", deadtime + 1 if deadtime > 10 else max(12.0, 2 * deadtime))
     for key, value in seconds.items():
         if key not in stack:
             stack[key] = format_duration(value)
-            draft.note(source.name, f"{key} is not there: {stack[key]}, as heartbeat takes it")
+            draft.note(source.name, f"{key} is not set: {stack[key]}, heartbeat's default")
 
 
-def _authkeys(draft: Draft, source: Source | None) -> None:
-    """The method that ``auth N`` chooses; the secret is a new one for every cluster."""
+def _import_authkeys(draft: Draft, source: Source | None) -> None:
+    """Convert the method that ``auth N`` selects. The secret is not copied: every cluster gets a new one."""
     if source is None:
         return
-    lines = directives_of(source)
+    lines = parse_ha_cf(source)
     if "auth" not in lines:
-        draft.note(source.name, "no line says which key is used (auth 1), and heartbeat does not start: sha1 in its "
-                                "place")
+        draft.note(source.name, "no line selects a key (auth 1), so heartbeat refuses to start: replaced by sha1")
         return
     chosen = lines["auth"][-1].text
     if chosen not in lines:
-        draft.note(lines["auth"][-1].place, f"auth {chosen}: there is no such key, and heartbeat does not start "
-                                            "with it: sha1 in its place")
+        draft.note(lines["auth"][-1].location, f"auth {chosen}: there is no such key, so heartbeat refuses to start: replaced by sha1")
         return
     method = lines[chosen][-1]
     word = (method.text.split() or [""])[0]
     if word not in ("crc", "md5", "sha1"):
-        raise FencelineError(f"{method.place}: auth {chosen} chooses {word or 'nothing'}: it must be crc, md5 or sha1")
+        raise FencelineError(f"{method.location}: auth {chosen} chooses {word or 'nothing'}: it must be crc, md5 or sha1")
     draft.raw["stack"]["auth"] = word
 
 
-def _fencing(draft: Draft, settings: dict[str, list[Line]]) -> None:
+def _import_fencing(draft: Draft, settings: dict[str, list[HaCfLine]]) -> None:
     devices = [("stonith_host", 1, line) for line in settings.get("stonith_host", ())]
     devices += [("stonith", 0, line) for line in settings.get("stonith", ())]
-    from_hosts = [line for _, place_of_type, line in devices if place_of_type]
+    from_hosts = [line for _, type_index, line in devices if type_index]
     hosts = {draft.known_node(line.text.partition(" ")[0]) for line in from_hosts}
     if len(hosts) == 1 and hosts != {None} and len(devices) == len(from_hosts):
-        draft.note(from_hosts[0].place, f"only {hosts.pop()} can fence: here both nodes can")
-    kinds = [[*line.text.split(), "nothing", "nothing"][place_of_type] for _, place_of_type, line in devices]
+        draft.note(from_hosts[0].location, f"only {hosts.pop()} can fence: in the topology both nodes can")
+    kinds = [[*line.text.split(), "nothing", "nothing"][type_index] for _, type_index, line in devices]
     for (directive, _, line), kind in zip(devices, kinds, strict=True):
         if set(kinds) <= set(PRETENDERS):
-            draft.note(line.place, f"{directive}: {kind} says that a node is off, and switches nothing: nobody is "
-                                   "fenced, here neither")
+            draft.note(line.location, f"{directive}: {kind} reports a node as off without switching it off: the topology has no fencing either")
             continue
         draft.raw["fencing"] = {"method": "ipmi"}
         if "ipmi" not in kind:
-            draft.note(line.place, f"{directive}: STONITH by {kind}: in its place a virtual BMC and external/ipmi"
+            draft.note(line.location, f"{directive}: STONITH by {kind}: replaced by a virtual BMC and external/ipmi"
                                    + but_safe(kind))
 
 
-def _part(draft: Draft, word: str, place: str, group: list[dict[str, Any]]) -> dict[str, Any] | None:
-    """One resource of haresources, or None with a note."""
-    script, *arguments = word.split("::")
+def _convert_resource(draft: Draft, entry: str, location: str, group: list[dict[str, Any]]) -> dict[str, Any] | None:
+    """Convert one resource of haresources, or return None with a note."""
+    script, *arguments = entry.split("::")
     if script == "drbddisk" and arguments:
-        draft.drbd_resource(arguments[0], place)
+        draft.drbd_resource(arguments[0], location)
         return None  # promoted where its file system is mounted
     if script == "drbddisk":
-        draft.note(place, "drbddisk without a name promotes every DRBD resource: here each where its file system is "
-                          "mounted")
+        draft.note(location, "drbddisk without a name promotes every DRBD resource: the topology promotes each where its file system is mounted")
         return None
     if re.fullmatch(r"\d+\.\d+\.\d+\.\d+(/.*)?", script):
         script, arguments = "IPaddr", [script]
-    if script == "IPv6addr":  # its address has the separator in it
-        return draft.vip(word.partition("::")[2], place, group)
+    if script == "IPv6addr":  # an IPv6 address contains the separator
+        return draft.vip(entry.partition("::")[2], location, group)
     if script in ("IPaddr", "IPaddr2") and arguments:
-        return draft.vip(arguments[0], place, group)
+        return draft.vip(arguments[0], location, group)
     if script == "Filesystem" and len(arguments) >= 2:
         return draft.filesystem(arguments[0], arguments[1], arguments[2] if len(arguments) > 2 else "",
-                                arguments[3] if len(arguments) > 3 else "", place, group)
+                                arguments[3] if len(arguments) > 3 else "", location, group)
     if script == "OCF" and arguments:
         script = arguments[0]
     elif script in ("Filesystem", "LVM", "MailTo", "portblock"):
-        draft.note(place, f"{word}: not expressed")
+        draft.note(location, f"{entry}: not expressed")
         return None
-    part = draft.daemon(script, place, group)
-    if part and (told := arguments[1:] if word.startswith("OCF::") else arguments):
-        draft.note(place, f"{word}: its arguments are not expressed: {' '.join(told)}")
-    return part
+    application = draft.daemon(script, location, group)
+    if application and (extra_arguments := arguments[1:] if entry.startswith("OCF::") else arguments):
+        draft.note(location, f"{entry}: its arguments are not expressed: {' '.join(extra_arguments)}")
+    return application
 
 
-def _read(draft: Draft, files: Files) -> None:
+def _convert_files(draft: Draft, files: Files) -> None:
     import_heartbeat(draft, files["ha.cf"][0], files["haresources"][0], next(iter(files.get("authkeys", ())), None))
 
 
-_TOGETHER = "ha.cf and haresources"
+_REQUIRED_FILES = "ha.cf and haresources"
 register_file_kind(FileKind(
-    name="ha.cf", order=10, read=_read, needs=frozenset({"haresources"}),
-    required_files=lambda source: "a CIB (cibadmin --query) and ha.cf" if runs_pacemaker(source) else _TOGETHER,
+    name="ha.cf", order=10, read=_convert_files, needs=frozenset({"haresources"}),
+    required_files=lambda source: "a CIB (cibadmin --query) and ha.cf" if runs_pacemaker(source) else _REQUIRED_FILES,
     companions=frozenset({"haresources", "authkeys", "drbd.conf"}),
     pattern=re.compile(r"^\s*(node|keepalive|deadtime|warntime|initdead|deadping|udpport|ucast|mcast|bcast|auto_failback|"
                      r"ping|ping_group|respawn|stonith|stonith_host|use_logd|logfacility|debugfile|logfile|"
                      r"crm(?=[ \t]+(?:on|off|yes|no|y|n|true|false|0|1|respawn|manual)\b)|"
                      r"baud|serial|autojoin|watchdog)(?![\w.-])", re.MULTILINE)))
 register_file_kind(FileKind(
-    name="haresources", order=20, required_files=_TOGETHER, precedence=-1,  # the words of others look like it
+    # other files easily match this pattern
+    name="haresources", order=20, required_files=_REQUIRED_FILES, precedence=-1,
     pattern=re.compile(r"^\s*(?:\$\(?)?[A-Za-z0-9][\w.)-]*[ \t].*(::|\d+\.\d+\.\d+\.\d+)", re.MULTILINE)))
 register_file_kind(FileKind(
-    name="authkeys", order=30, required_files=_TOGETHER,
+    name="authkeys", order=30, required_files=_REQUIRED_FILES,
     pattern=re.compile(r"^\s*auth[ \t]+\d+[ \t]*(#.*)?$", re.MULTILINE)))

@@ -10,14 +10,14 @@ from typing import Any
 
 from fenceline.config.convert.cmanwords import say_attributes, say_cman, votes_of
 from fenceline.config.convert.constraints import leads_to
-from fenceline.config.convert.corosync import MOST_VOTES
+from fenceline.config.convert.pacemaker.corosync import MAX_VOTES
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.failoverdomain import domain_of
 from fenceline.config.convert.fencedevices import IPMI, REACHED_BY, but_safe
 from fenceline.config.convert.fencelevels import Device, as_levels
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.formats.source import Source
-from fenceline.config.convert.votequorum import QUORUM_HOST
+from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
@@ -131,7 +131,7 @@ def _votes(draft: Draft, source: Source, nodes: list[Element], is_counted: bool)
     """Gives the nodes their votes, where they may have any but one."""
     for node in (one for one in nodes if one.get("votes", "1") != "1"):
         votes, place = node.get("votes"), source.at(node.line)
-        keeps = is_counted and draft.parse_number(votes, place) <= MOST_VOTES
+        keeps = is_counted and draft.parse_number(votes, place) <= MAX_VOTES
         if keeps:
             draft.raw["nodes"][draft.known_node(node.get("name"))]["votes"] = int(votes)
         draft.note(place, f"{node.get('name')} has {votes} votes: {'here too' if keeps else 'every node has one here'}")

@@ -89,7 +89,7 @@ def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     tracked = {name for instance in all_instances for block in (instance.block, instance.sync_group or instance.block)
                for name in _tracked(block, *_TRACK_KEYWORDS)}
     for instance in all_instances:
-        siblings = [other for other in all_instances if other.file is instance.file and other.word("interface") == instance.word("interface")]
+        siblings = [other for other in all_instances if other.file is instance.file and other.option("interface") == instance.option("interface")]
         tracking = [other for other in siblings if any(any(other.block.all(keyword)) for keyword in _TRACK_KEYWORDS)]
         # Keep the siblings that track the same and also a process. A different check may belong to a different service.
         tracking = [other for other in tracking if instance not in tracking or (

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, di
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.keepalived import MOVES
+from fenceline.config.convert.lvs_cluster.directors import ADDRESS_BLOCKS
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, network_24, node_addresses
 from fenceline.config.lint.keepalived.vrrp_instances import instances
 
@@ -53,7 +53,7 @@ def route_leads_nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagno
     """The gateway of a virtual route is a VIP of the cluster, or is outside the director's networks."""
     vips = floating_addresses(config)
     for file in config.keepalived:
-        networks = [net for block in file.root.all("vrrp_instance") for address in block.inside(*MOVES)
+        networks = [net for block in file.root.all("vrrp_instance") for address in block.inside(*ADDRESS_BLOCKS)
                   if "/" in address.name and (net := ipv4_network(address.name)) and net.prefixlen < 32]
         for route in (route for block in file.root.all("vrrp_instance") for route in block.inside("virtual_routes")):
             via = route.words[route.words.index("via") + 1:][:1] if "via" in route.words else ()

@@ -12,7 +12,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLI
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.drbd import devices_of
+from fenceline.config.convert.drbd import device_paths
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 
@@ -175,7 +175,7 @@ def drbd_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for name in sorted(used - known) if known - used else ():
         yield diagnostic_at(*(location for referenced, location in references if referenced == name),
                  message=f"there is no DRBD resource {name} (defined but unused: {', '.join(sorted(known - used))})")
-    devices = {device for block in blocks for device in devices_of(block)}
+    devices = {device for block in blocks for device in device_paths(block)}
     for device in dict.fromkeys(mounted for mounted, _, _ in mounted_devices(config)) if blocks and used <= known else ():
         if re.match(r"/dev/drbd(\d|_|/by-res/)", device) and device not in devices:
             yield diagnostic_at(*(location for mounted, _, location in mounted_devices(config) if mounted == device),
@@ -218,7 +218,7 @@ def drbd_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         settings = resource.all(("net",), "allow-two-primaries")
         if not settings or settings[-1][1].value.lower() == "no":
             continue
-        fstypes = {mounted[device] for device in devices_of(resource.block) if device in mounted}
+        fstypes = {mounted[device] for device in device_paths(resource.block) if device in mounted}
         primitives = config.cib.resources if config.cib else []
         if not fstypes and any(primitive.agent == "ocf:linbit:drbd" for primitive in primitives) and not any(
                 primitive.type in ("VirtualDomain", "Xen", "controld") for primitive in primitives):

@@ -12,7 +12,7 @@ from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import SERVICE_FILE, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.keepalived import MOVES
+from fenceline.config.convert.lvs_cluster.directors import ADDRESS_BLOCKS
 from fenceline.config.formats.names import is_address
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import ipv4_network
@@ -148,7 +148,7 @@ def _vips_with_masks(config: SourceConfig) -> Iterator[tuple[str, str]]:
             yield f"{resource.value('ip')}/{resource.value('cidr_netmask')}", resource.parameters["ip"][1]
     for file in config.keepalived:
         yield from ((address.name, file.at(address)) for block in file.root.all("vrrp_instance")
-                    for address in block.inside(*MOVES))
+                    for address in block.inside(*ADDRESS_BLOCKS))
     for file in config.haresources:  # IPaddr::ADDRESS/MASK/INTERFACE, where IPaddr:: is optional
         yield from (("/".join(token.rpartition("::")[2].split("/")[:2]), file.at_word(line, token))
                     for line, tokens in file.lines for token in tokens[1:])

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fenceline.config.source.input_files import SERVICE_FILE, InputFile
-from fenceline.config.convert.keepalivedtext import with_included
+from fenceline.config.formats.keepalived.preprocessor import expand_includes
 from fenceline.config.convert.file_kinds import is_script
 from fenceline.config.formats.source import join_sources
 from fenceline.config.convert.inputs.sourced_files import inline_sourced_files
@@ -39,7 +39,7 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
         files = [file for file in files if not any(file is other for other in superseded)]
     files = _keep_newest_cluster_conf(files, dropped)
     directors = [file for file in files if file.kind == "keepalived.conf"]
-    expanded = {source.name: source for source in with_included([source.source for source in directors])}
+    expanded = {source.name: source for source in expand_includes([source.source for source in directors])}
     files = [replace(file, source=expanded[file.name]) if file in directors else file for file in files
              if file not in directors or file.name in expanded]
     shell_sources = [file.source for file in files if file.kind in ("crm", "pcs")]

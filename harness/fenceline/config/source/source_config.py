@@ -25,13 +25,13 @@ from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.cib import mentioned
 from fenceline.config.convert.cman import has_services, membership
-from fenceline.config.convert.corosync import are_addresses, nodes_in, parse_corosync
+from fenceline.config.convert.pacemaker.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.formats.crm.truncation import is_truncated
 from fenceline.config.formats.crm.statements import extract_statements
 from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.convert.hacf import messaging, runs_pacemaker
-from fenceline.config.convert.keepalivedtext import INCLUDES, directors_of
+from fenceline.config.formats.ha_cf import as_corosync_conf, runs_pacemaker
+from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director
 from fenceline.config.convert.file_kinds import tool_that_printed
 from fenceline.config.formats.cib.upgrade import upgrade_cib
 from fenceline.config.formats.pcs.script import pcs_calls, parse_pcs
@@ -137,17 +137,21 @@ class SourceConfig:
         return len(self.members) == 2 and not self.has_quorum_device
 
 
-class MembershipOnlyError(FencelineError):
-    """The only cluster file in the input is a corosync.conf. ``config`` holds what it says."""
+class IncompleteConfigError(FencelineError):
+    """The files can be parsed, but lack the members or the services. ``config`` holds what they say."""
 
     def __init__(self, message: str, config: SourceConfig) -> None:
         super().__init__(message)
         self.config = config
 
 
+class MembershipOnlyError(IncompleteConfigError):
+    """The only cluster file in the input is a corosync.conf."""
+
+
 def nodes_of(corosync: BlockFile) -> list[Directive]:
     """Return the ``node`` blocks of the nodelist."""
-    return nodes_in(corosync.root)
+    return nodelist_nodes(corosync.root)
 
 
 def interfaces_of(corosync: BlockFile) -> list[Directive]:
@@ -192,7 +196,12 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
         source, root = config.cluster_conf
         config.corosync = config.corosync or BlockFile(source, membership(root))
         config.cluster_conf = None
-    _check_complete(config)
+    try:
+        _check_complete(config)
+    except IncompleteConfigError:
+        raise
+    except FencelineError as error:
+        raise IncompleteConfigError(error.message, config) from None
     if config.cib is not None:
         corosync_root, at = (config.corosync.root, config.corosync.at) if config.corosync else (None, str)
         config.misspelled_node = correct_misspelled_node(config.cib, config.members, corosync_root, at)
@@ -218,7 +227,7 @@ def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_al
         config.drbd.append(BlockFile(source, parse_blocks(source, "#", by_line=False)))
     elif file.kind == "keepalived.conf":
         config.keepalived += [BlockFile(director, parse_blocks(director, "#!", by_line=True), name or file.node)
-                                for name, director in directors_of(source, is_alone)]
+                                for name, director in split_by_director(source, is_alone)]
     elif file.kind in ("ha.cf", "haresources", "authkeys"):
         getattr(config, file.kind.replace(".", "_")).append(read_line_file(file, file.kind == "haresources"))
     elif file.kind == "cluster.conf":
@@ -238,7 +247,7 @@ def _use_heartbeat_membership(config: SourceConfig) -> None:
     collector = NoteCollector()
     ha_cf = config.ha_cf[0]
     if config.corosync is None:
-        config.corosync = BlockFile(ha_cf.source, messaging(collector, ha_cf.source), ha_cf.node)
+        config.corosync = BlockFile(ha_cf.source, as_corosync_conf(collector, ha_cf.source), ha_cf.node)
         config.unread += [note for note in collector.notes if "not expressed" in note]
     config.skipped_files += [(file.source.name, "Heartbeat ignores this file when ha.cf enables crm") for file in config.haresources]
     config.ha_cf, config.haresources = [], []
@@ -327,7 +336,7 @@ def _read_with_tool(config: SourceConfig, file: InputFile, tools: Tools, builtin
 def _count_unnamed_members(config: SourceConfig) -> int:
     """Return the number of members if only their addresses are known, or 0 if a file names them."""
     nodes = nodes_of(config.corosync) if config.corosync is not None else []
-    is_named = any(file.kind == "cib" for file in config.files) or not are_addresses(nodes)
+    is_named = any(file.kind == "cib" for file in config.files) or not are_listed_by_address(nodes)
     return 0 if is_named or not set(config.members) <= {_node_name(node) for node in nodes} else len(nodes)
 
 

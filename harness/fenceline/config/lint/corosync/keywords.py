@@ -7,7 +7,7 @@ from difflib import get_close_matches
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
-from fenceline.config.convert.corosynclinks import addresses_of
+from fenceline.config.formats.corosync import ring_addresses
 
 #: The valid keys of each section. Corosync ignores an unknown key and uses the default.
 _KEYS_BY_SECTION = {name: keys.split() for name, keys in {
@@ -61,7 +61,7 @@ def check_link_numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     corosync = config.corosync
     links = interfaces_of(corosync) if corosync else []
     seen: dict[str, str] = {}
-    address_keys = {name for node in (nodes_of(corosync) if corosync else ()) for name in addresses_of(node)}
+    address_keys = {name for node in (nodes_of(corosync) if corosync else ()) for name in ring_addresses(node)}
     for interface in links:
         link_number = interface.last("linknumber", "linknumber:", "ringnumber", "ringnumber:")
         # A surplus section is harmless.

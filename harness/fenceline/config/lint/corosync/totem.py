@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.corosynclinks import addresses_of, in_one_network, network
+from fenceline.config.formats.corosync import ring_addresses, shared_link_network, network_of
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.quorum import total_votes
 
@@ -64,14 +64,14 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
                  corosync.last("quorum", "auto_tie_breaker_node")):
         if tie_breaker and known and not {"lowest", "highest"} & {tie_breaker.value} and not set(tie_breaker.value.split()) <= known:
             yield diagnostic_at(tie_breaker.location, message=f"the tie breaker is node {tie_breaker.value}, which does not exist (node ids: {', '.join(sorted(known))}): half of the cluster never has quorum")
-    counts = {len(addresses_of(node)) for node in nodes} - {0}
+    counts = {len(ring_addresses(node)) for node in nodes} - {0}
     if len(counts) > 1:
-        short = [node for node in nodes if len(addresses_of(node)) < max(counts)]
+        short = [node for node in nodes if len(ring_addresses(node)) < max(counts)]
         yield diagnostic_at(*(corosync.at(node) for node in short), message="not all nodes have the same number of links: Corosync "
                                                               "does not start")
     owners: dict[str, Directive] = {}
     for node in nodes:
-        for name, address in addresses_of(node).items():
+        for name, address in ring_addresses(node).items():
             # ha.cf names a node once for all links.
             is_node_name = address == _node_settings(node).get("name") and "nodelist" not in corosync.source.text
             if address in owners and not (is_node_name and owners[address] is node):
@@ -79,7 +79,7 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
                          message=f"{address} is listed twice: one node finds no address of its own, and Corosync does not start on it")
             owners.setdefault(address, node)
     family = corosync.last("totem", "ip_version")
-    if family and family.value == "ipv6" and any(network(text) for text in owners):
+    if family and family.value == "ipv6" and any(network_of(text) for text in owners):
         yield diagnostic_at(family.location, message="ip_version is ipv6, but the nodes have IPv4 addresses: Corosync does not start")
     transport_setting, rrp_mode = corosync.last("totem", "transport"), corosync.last("totem", "rrp_mode")
     if transport_setting is not None and transport_setting.value in ("udp", "udpu") and max(counts, default=0) > 1 and (
@@ -110,15 +110,15 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
 def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two Corosync links share a network, or one node has its links swapped."""
     corosync = config.corosync
-    nodes = [node for node in (nodes_of(corosync) if corosync else []) if len(addresses_of(node)) > 1]
-    one_network, is_sure = in_one_network(nodes)
+    nodes = [node for node in (nodes_of(corosync) if corosync else []) if len(ring_addresses(node)) > 1]
+    one_network, is_sure = shared_link_network(nodes)
     if one_network:
         yield diagnostic_at(*(corosync.at(node) for node in nodes), is_note=not is_sure,
                  message=f"{one_network}: the failure of one switch or network card cuts all of them")
     for node in nodes[1:]:
-        addresses, first = addresses_of(node), addresses_of(nodes[0])
-        if any(network(text) == network(first.get(other, "")) is not None
-               and network(first.get(name, "")) != network(text)
+        addresses, first = ring_addresses(node), ring_addresses(nodes[0])
+        if any(network_of(text) == network_of(first.get(other, "")) is not None
+               and network_of(first.get(name, "")) != network_of(text)
                for name, text in addresses.items() for other in first if other != name):
             yield diagnostic_at(corosync.at(node), corosync.at(nodes[0]),
                      message=f"{_node_settings(node).get('name', 'a node')} has its links swapped: its link numbers do not match those of the first node")
@@ -132,15 +132,15 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     site.
     """
     nodes = nodes_of(config.corosync) if config.corosync else []
-    links = {name: [network(addresses_of(node).get(name, "")) for node in nodes]
-             for name in (addresses_of(nodes[0]) if len(nodes) > 1 else ())}
+    links = {name: [network_of(ring_addresses(node).get(name, "")) for node in nodes]
+             for name in (ring_addresses(nodes[0]) if len(nodes) > 1 else ())}
     uniform_links = {name for name, networks in links.items() if None not in networks and len(set(networks)) == 1}
     for name, networks in links.items() if uniform_links else ():
         outliers = [index for index, subnet in enumerate(networks) if networks.count(subnet) == 1]
         if None not in networks and len(set(networks)) == 2 and outliers and not set(networks) & {links[link][0] for link in uniform_links}:
             node = nodes[outliers[-1]]
             yield diagnostic_at(config.corosync.at(node.last(name, f"{name}:")),
-                     message=f"{addresses_of(node)[name]} is in another network than {name} of the other nodes: the link "
+                     message=f"{ring_addresses(node)[name]} is in another network than {name} of the other nodes: the link "
                           "is dead, unless it is routed")
 
 
@@ -152,7 +152,7 @@ def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[D
     if host and host.value in floating_addresses(config):
         yield diagnostic_at(host.location, message=f"the quorum device {host.value} is at a floating address: the active node decides the vote, and there is no vote during a failover")
     for node in nodes_of(corosync) if host else ():
-        if host.value in (*addresses_of(node).values(), _node_settings(node).get("name")):
+        if host.value in (*ring_addresses(node).values(), _node_settings(node).get("name")):
             yield diagnostic_at(host.location, corosync.at(node), message=f"the quorum device {host.value} is on a cluster node: its vote is lost with that node, and the survivor has no quorum")
 
 

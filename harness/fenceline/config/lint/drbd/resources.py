@@ -10,8 +10,8 @@ from fenceline.config.source.cib_view import short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.corosynclinks import addresses_of
-from fenceline.config.convert.drbd import devices_of
+from fenceline.config.formats.corosync import ring_addresses
+from fenceline.config.convert.drbd import device_paths
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.storage import DrbdResource, drbd_resources, mounted_devices
 
@@ -115,8 +115,8 @@ def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagn
     """DRBD hosts have swapped addresses, or addresses in different networks."""
     nodes = nodes_of(config.corosync) if config.corosync else []
     owners = {address: short_name(name.value) for node in nodes if (name := node.last("name", "name:"))
-              for address in addresses_of(node).values()}
-    links = {address: link for node in nodes for link, address in addresses_of(node).items()}
+              for address in ring_addresses(node).values()}
+    links = {address: link for node in nodes for link, address in ring_addresses(node).items()}
     addresses_by_resource = [(resource, [(on, address) for on in resource.block.all("on") if (address := on.last("address"))])
              for resource in drbd_resources(config) if not resource.is_stacked]
     yield from _inconsistent_addresses([(resource, host_addresses) for resource, host_addresses in addresses_by_resource if len({_ip_address(address) for _, address in host_addresses}) == len(host_addresses)
@@ -201,7 +201,7 @@ def check_backing_disk_unused(config: SourceConfig, _budget: float) -> Iterator[
              if directive.body is None}
     lower_names = {block.value for resource in drbd_resources(config) for block in resource.block.all("stacked-on-top-of")}
     lower_devices = {device: resource.block.value for resource in drbd_resources(config) if resource.block.value in lower_names
-             for device in devices_of(resource.block)}
+             for device in device_paths(resource.block)}
     resources = config.cib.resources if config.cib else []
     logical_units = [(resource.value("path"), "", resource.parameters["path"][1]) for resource in resources
              if resource.type == "iSCSILogicalUnit" and "path" in resource.parameters]

@@ -10,7 +10,7 @@ from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import LineFile
-from fenceline.config.convert.drbd import devices_of
+from fenceline.config.convert.drbd import device_paths
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/|::|$)")
@@ -110,7 +110,7 @@ def _drbd_resources(config: SourceConfig) -> set[str]:
 def _drbd_resource_of(config: SourceConfig, device: str) -> str:
     """Return the name of the DRBD resource that provides ``device``, or ""."""
     return next((block.words[1] for file in config.drbd for block in file.root.all("resource")
-                 if len(block.words) > 1 and device in devices_of(block)), "")
+                 if len(block.words) > 1 and device in device_paths(block)), "")
 
 
 @rule("haresources-words", "heartbeat's documentation: two colons precede each argument of an agent", SHOWN_BY_POWER_LOSS)

@@ -11,14 +11,14 @@ from pathlib import PurePosixPath
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.keepalived import MOVES
+from fenceline.config.convert.lvs_cluster.directors import ADDRESS_BLOCKS
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network
 from fenceline.config.lint.keepalived.vrrp_instances import Instance, instances, find_script
 
 
 def _addresses(instance: Instance) -> list[tuple[str, str]]:
     """Return each virtual address of ``instance``, with its prefix length, and its location."""
-    return [(address.name, instance.file.at(address)) for address in instance.block.inside(*MOVES)]
+    return [(address.name, instance.file.at(address)) for address in instance.block.inside(*ADDRESS_BLOCKS)]
 
 
 def _instance_network(instance: Instance) -> ipaddress.IPv4Network | None:
@@ -28,7 +28,7 @@ def _instance_network(instance: Instance) -> ipaddress.IPv4Network | None:
 
 def _source_address(instance: Instance) -> ipaddress.IPv4Address | None:
     try:
-        return ipaddress.IPv4Address(instance.word("unicast_src_ip") or instance.word("mcast_src_ip"))
+        return ipaddress.IPv4Address(instance.option("unicast_src_ip") or instance.option("mcast_src_ip"))
     except ValueError:
         return None
 
@@ -45,7 +45,7 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     for name, peers in instances(config).items():
         first, *others = peers
         for other in others:
-            interface, first_interface = other.word("interface"), first.word("interface")
+            interface, first_interface = other.option("interface"), first.option("interface")
             network = _instance_network(first)
             sources = _source_address(first), _source_address(other)
             # Different hardware may name the same interface by another scheme.
@@ -62,10 +62,10 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance tracks an interface with another naming scheme than its own, such as eth0 next to ens3."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
-        prefix = _interface_prefix(instance.word("interface"))
+        prefix = _interface_prefix(instance.option("interface"))
         for tracked in instance.block.inside("track_interface"):
             if {prefix[:2], _interface_prefix(tracked.name)[:2]} == {"en", "et"}:
-                yield diagnostic_at(instance.file.at(tracked), message=f"{instance.block.words[1]} runs on {instance.word('interface')}, but tracks {tracked.name}: if that interface does not exist, the instance starts in the FAULT state and no node holds the addresses")
+                yield diagnostic_at(instance.file.at(tracked), message=f"{instance.block.words[1]} runs on {instance.option('interface')}, but tracks {tracked.name}: if that interface does not exist, the instance starts in the FAULT state and no node holds the addresses")
 
 
 @rule("address-in-two-instances", "keepalived.conf(5), virtual_ipaddress", SHOWN_BY_REJOIN)

@@ -12,7 +12,7 @@ from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.convert.keepalivedtext import misspelt_ids
+from fenceline.config.formats.keepalived.preprocessor import misspelt_ids
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_definition, instances, find_script
 

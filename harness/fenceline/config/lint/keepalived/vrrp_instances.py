@@ -16,10 +16,10 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.keepalived import MOVES
-from fenceline.config.convert.keepalivedtext import INCLUDES
-from fenceline.config.convert.proxychecks import is_web
-from fenceline.config.convert.vrrp import OWNER, VrrpInstance, deaf
+from fenceline.config.convert.lvs_cluster.directors import ADDRESS_BLOCKS
+from fenceline.config.formats.keepalived.preprocessor import INCLUDES
+from fenceline.config.convert.lvs_cluster.track_scripts import is_web_check
+from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, VrrpInstance, advert_mismatches
 
 #: Matches a command that stops keepalived itself.
 _STOPS_KEEPALIVED = re.compile(r"^[^#\n]*(keepalived(\.service)?\s+stop\b|\b(stop|p?kill|killall)\s(?!-0)[^\n;|&]*keepalived)",
@@ -59,9 +59,9 @@ def instances(config: SourceConfig) -> dict[str, list[Instance]]:
                 if block.body is not None and len(block.words) > 1]
         names = {instance.block.words[1] for instance in file_instances}
         for instance in file_instances:
-            router_id, name = instance.word("virtual_router_id"), instance.block.words[1]
+            router_id, name = instance.option("virtual_router_id"), instance.block.words[1]
             same_id_names = [other for other, peers in by_name.items() if router_id and other not in names
-                    and peers[0].file is not file and peers[0].word("virtual_router_id") == router_id]
+                    and peers[0].file is not file and peers[0].option("virtual_router_id") == router_id]
             by_name.setdefault(name if name in by_name or not same_id_names else same_id_names[0], []).append(instance)
     return by_name
 
@@ -115,7 +115,7 @@ def proxy_weight(config: SourceConfig) -> int:
         for name, check_weight, _ in _weighted_checks(config, best):
             script = find_definition(config, best.file, "vrrp_script", name)
             command = script[1].last("script") if script else None
-            if command is not None and is_web(name, command.value):
+            if command is not None and is_web_check(name, command.value):
                 # A weight that is too small to matter.
                 return -1 if _ignores_weights(best.sync_group) else check_weight
     return 0
@@ -162,7 +162,7 @@ def check_priorities(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 def _outranked_master(peers: list[Instance]) -> tuple[Instance, Instance] | None:
     """Return the only MASTER and the preempting instance that has a higher priority, if there are such."""
     masters, best = [instance for instance in peers if instance.is_master], max(peers, key=lambda instance: instance.priority)
-    return (masters[0], best) if len(masters) == 1 and masters[0].priority < best.priority and not best.waits else None
+    return (masters[0], best) if len(masters) == 1 and masters[0].priority < best.priority and not best.effective_nopreempt else None
 
 
 @rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
@@ -210,15 +210,15 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
             failed_priority, peer_priority = (best.priority + check_weight, other.priority) if check_weight < 0 else (
                 best.priority, other.priority + check_weight)
             group = best.sync_group
-            if best.priority == OWNER:
-                reason = f"priority {OWNER} owns the address: weights are ignored", best.at("priority", "state")
+            if best.priority == OWNER_PRIORITY:
+                reason = f"priority {OWNER_PRIORITY} owns the address: weights are ignored", best.at("priority", "state")
             elif group is not None and _ignores_weights(group):
                 reason = (f"{group.value} is a sync group without sync_group_tracking_weight, in which a check with a "
                        "weight is ignored"), best.file.at(group)
             elif failed_priority >= peer_priority:
                 reason = f"when the check fails, the director has priority {failed_priority}, and the other has {peer_priority}", location
-            elif other.waits is not None:
-                reason = ("the other director has nopreempt, so it never takes over from one that still sends adverts, whatever its priority; a check without a weight would stop the adverts"), other.file.at(other.waits)
+            elif other.effective_nopreempt is not None:
+                reason = ("the other director has nopreempt, so it never takes over from one that still sends adverts, whatever its priority; a check without a weight would stop the adverts"), other.file.at(other.effective_nopreempt)
             else:
                 continue
             peer_locations = [other_location for peer in ranked[1:] for tracked, tracked_weight, other_location in _weighted_checks(config, peer)
@@ -248,16 +248,16 @@ def check_directors_match(config: SourceConfig, _budget: float) -> Iterator[Diag
         for locations, reason in (*mismatches, *(() if mismatches else _unlisted_unicast_sources(peers))):
             yield diagnostic_at(*locations, message=f"{name}: {reason}: the directors ignore each other's adverts, and both hold the addresses")
         for other in others:
-            first_addresses, other_addresses = ({address.name.removesuffix("/32"): address for address in instance.block.inside(*MOVES)}
+            first_addresses, other_addresses = ({address.name.removesuffix("/32"): address for address in instance.block.inside(*ADDRESS_BLOCKS)}
                             for instance in (first, other))
             if differing := first_addresses.keys() ^ other_addresses.keys():
                 locations = [instance.file.at(next((addresses[key] for key in addresses if key in differing),
                                            instance.block.last("virtual_ipaddress") or instance.block))
                           for instance, addresses in ((other, other_addresses), (first, first_addresses))]
                 yield diagnostic_at(*locations, message=f"{name}: the directors have different addresses: {', '.join(sorted(differing))}")
-            for key in first_addresses.keys() & other_addresses.keys() if first.word("interface") == other.word("interface") else ():
+            for key in first_addresses.keys() & other_addresses.keys() if first.option("interface") == other.option("interface") else ():
                 interfaces = [directive.words[directive.words.index("dev") + 1:][:1] if "dev" in directive.words else (
-                    instance.word("interface"),) for instance, directive in ((first, first_addresses[key]), (other, other_addresses[key]))]
+                    instance.option("interface"),) for instance, directive in ((first, first_addresses[key]), (other, other_addresses[key]))]
                 if interfaces[0] != interfaces[1]:
                     yield diagnostic_at(other.file.at(other_addresses[key]), first.file.at(first_addresses[key]),
                              message=f"{name}: {key} is on {' '.join(interfaces[1])} here, but on {' '.join(interfaces[0])} on the other director: after a failover it is in another network")
@@ -265,21 +265,21 @@ def check_directors_match(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 def _advert_mismatches(first: Instance, other: Instance) -> Iterator[tuple[tuple[str, str], str]]:
     """Yield the two locations (that of ``other`` first) and the reason for each mismatch that blocks adverts."""
-    for (other_directive, first_directive), reason in deaf(first, other):
+    for (other_directive, first_directive), reason in advert_mismatches(first, other):
         yield (other.file.at(other_directive), first.file.at(first_directive)), reason
     if first.version != other.version:
         return
     peers = [{peer.name for peer in instance.block.inside("unicast_peer")} for instance in (first, other)]
     if len(peers[0]) == 1 and peers[0] == peers[1]:
-        wrong = first if first.word("unicast_src_ip") in peers[0] else other
+        wrong = first if first.option("unicast_src_ip") in peers[0] else other
         peer, other_peer = (next(instance.block.inside("unicast_peer"))
                      for instance in (wrong, first if wrong is other else other))
         yield (wrong.file.at(peer), (first if wrong is other else other).file.at(other_peer)), \
             f"both send only to {next(iter(peers[0]))}, which is one of them"
         return
-    if first.word("unicast_src_ip") and first.word("unicast_src_ip") == other.word("unicast_src_ip"):
+    if first.option("unicast_src_ip") and first.option("unicast_src_ip") == other.option("unicast_src_ip"):
         yield (other.at("unicast_src_ip"), first.at("unicast_src_ip")), \
-            f"both send from {first.word('unicast_src_ip')}, which is one of them"
+            f"both send from {first.option('unicast_src_ip')}, which is one of them"
         return
 
 
@@ -288,9 +288,9 @@ def _unlisted_unicast_sources(peers: list[Instance]) -> Iterator[tuple[list[str]
     locations_by_source: dict[str, list[str]] = {}
     for receiver, sender in permutations(peers, 2):
         unicast_peers = list(receiver.block.inside("unicast_peer"))
-        source = sender.word("unicast_src_ip")
+        source = sender.option("unicast_src_ip")
         if unicast_peers and source and source not in {peer.name for peer in unicast_peers}:
-            known = {other.word("unicast_src_ip") for other in peers}
+            known = {other.option("unicast_src_ip") for other in peers}
             wrong_peer = next((peer for peer in unicast_peers if peer.name not in known), unicast_peers[0])
             locations_by_source.setdefault(source, []).extend((receiver.file.at(wrong_peer), sender.at("unicast_src_ip")))
     for source, locations in locations_by_source.items():
@@ -301,7 +301,7 @@ def _unlisted_unicast_sources(peers: list[Instance]) -> Iterator[tuple[list[str]
 def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance has a missing or invalid virtual_router_id."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
-        router_id = instance.word("virtual_router_id")
+        router_id = instance.option("virtual_router_id")
         if not router_id.startswith("$") and not (router_id.isdigit() and 1 <= int(router_id) <= 255):
             yield diagnostic_at(instance.at("virtual_router_id"),
                      message=f"{instance.block.words[1]}: virtual_router_id {router_id or 'is missing'}: it must be 1 to 255: keepalived does not start")
@@ -313,11 +313,11 @@ def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[
     seen: dict[tuple[int, str, str, bool], Instance] = {}
     for peers in instances(config).values():
         for instance in peers:
-            router_id = instance.word("virtual_router_id")
-            key = (id(instance.file), instance.word("interface"), router_id, instance.is_6)
+            router_id = instance.option("virtual_router_id")
+            key = (id(instance.file), instance.option("interface"), router_id, instance.is_ipv6)
             if router_id and key in seen:
                 yield diagnostic_at(instance.at("virtual_router_id"), seen[key].at("virtual_router_id"),
-                         message=f"{instance.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id {router_id} on {instance.word('interface')}: keepalived does not start")
+                         message=f"{instance.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id {router_id} on {instance.option('interface')}: keepalived does not start")
             seen.setdefault(key, instance)
 
 
@@ -332,8 +332,8 @@ def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                      for directive in block.all("vrrp_strict")), instance.at("strict_mode"))
         if any(True for _ in instance.block.all("unicast_peer")):
             locations, reason = [*locations, location], "it does not allow unicast peers, so the instance is not created"
-        elif instance.priority != OWNER and not (instance.block.last("accept") and instance.version == "3"):
-            locations, reason = [*locations, location], f"client traffic to the addresses is dropped, except on a director with priority {OWNER}"
+        elif instance.priority != OWNER_PRIORITY and not (instance.block.last("accept") and instance.version == "3"):
+            locations, reason = [*locations, location], f"client traffic to the addresses is dropped, except on a director with priority {OWNER_PRIORITY}"
     if locations:
         yield diagnostic_at(*locations, message=f"vrrp_strict: {reason}")
 

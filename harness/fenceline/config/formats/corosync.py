@@ -1,0 +1,101 @@
+"""Parse corosync.conf, and read its nodes and links; see corosync.conf(5)."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Collection, Sequence
+from itertools import combinations
+
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.source import Source
+
+
+def ring_addresses(node: Directive) -> dict[str, str]:
+    """Return {``ringX_addr``: address} for a nodelist entry."""
+    return {directive.name.rstrip(":"): directive.value for directive in node.body or () if is_ring_address_key(directive.name)}
+
+
+def is_ring_address_key(key: str) -> bool:
+    """Return whether ``key`` is ``ringX_addr``."""
+    return re.fullmatch(r"ring\d+_addr:?", key) is not None
+
+
+def network_of(text: str, bits: int = 24) -> str | None:
+    """Return the network with prefix length ``bits`` that contains the address ``text``; None for a name or IPv6."""
+    try:
+        return str(ipaddress.IPv4Network(f"{text}/{bits}", strict=False))
+    except ValueError:
+        return None
+
+
+def _separating_prefix(nodes: Sequence[Directive]) -> int:
+    """Return the prefix length that is needed to put the links of ``nodes`` into separate networks.
+
+    The result is 31 if no prefix separates them. It is 0 if they are already in different /24 networks, or are names or
+    IPv6 addresses.
+    """
+    links: dict[str, set[str]] = {}
+    for node in nodes:
+        for name, text in ring_addresses(node).items():
+            links.setdefault(name, set()).add(text)
+
+    def between(first: set[str], second: set[str]) -> int:
+        if None in (networks := {network_of(text) for text in first | second}) or len(networks) > 1:
+            return 0
+        return next((bits for bits in range(25, 31) if len({network_of(text, bits) for text in first}) == 1
+                     and len({network_of(text, bits) for text in first | second}) == 2
+                     and len({network_of(text, bits) for text in second}) == 1), 31)
+    return max((between(first, second) for first, second in combinations(links.values(), 2)), default=0)
+
+
+def shared_link_network(nodes: Sequence[Directive]) -> tuple[str, bool]:
+    """Return (a description if the links of ``nodes`` share a network, else ""; whether that holds for any netmask)."""
+    mask = _separating_prefix(nodes)
+    if not 24 < mask != 30:  # two direct cables, each with a /30 network, are common
+        return "", False
+    unless = f", unless its networks are /{mask} or smaller" if mask < 31 else ""
+    return f"the links of a node are in one network{unless}", not unless
+
+
+def count_links(notes: Draft, source: Source, root: Directive, nodes: Sequence[Directive]) -> int:
+    """Return the number of links between ``nodes``, and note problems with them.
+
+    Each ``ringX_addr`` is a link. With ``rrp_mode``, Corosync 2 also takes links from the ``interface`` blocks.
+    """
+    node_addresses = [ring_addresses(node) for node in nodes]
+    links = {name for addresses in node_addresses for name in addresses}
+    modes = [value_of(totem, "rrp_mode") for totem in root.all("totem")]
+    by_interfaces = any(mode in ("active", "passive") for mode in modes)
+    for node, addresses in zip(nodes, node_addresses, strict=True):
+        if addresses and (missing := sorted(links - addresses.keys())) and not by_interfaces:
+            notes.note(source.at(node.line), f"{' '.join(addresses.values())} has no {' and no '.join(missing)}: Corosync refuses to start: in the topology, each node is on every link")
+    if one_network := shared_link_network(nodes)[0]:
+        notes.note(source.at(nodes[0].line), f"{one_network}: one switch failure breaks all of them: in the topology, each link has its own network")
+    rings = [_count_rings(totem) for totem, mode in zip(root.all("totem"), modes, strict=True)
+             if mode != "none" and (by_interfaces or not nodes)]
+    return max(len(links), *rings, 1) if rings else max(len(links), 1)
+
+
+def _count_rings(totem: Directive) -> int:
+    return len({value_of(interface, "bindnetaddr") or value_of(interface, "ringnumber") or value_of(interface, "linknumber")
+                for interface in totem.all("interface")})
+
+
+def value_of(block: Directive, key: str) -> str:
+    """Return the last value of ``key`` in ``block``, with or without a colon, or "" if there is none."""
+    directive = block.last(key, f"{key}:")
+    return directive.value if directive else ""
+
+
+def values_of(block: Directive) -> dict[str, Directive]:
+    """Return {key without its colon: its last directive} for ``block``."""
+    return {directive.name.rstrip(":"): directive for directive in block.body or ()}
+
+
+def note_unknown_options(notes: Draft, source: Source, block: Directive, known: Collection[str]) -> None:
+    """Add a note for each option in ``block`` that is not in ``known``."""
+    for directive in block.body or ():
+        if directive.name.rstrip(":") not in known:
+            notes.note(source.at(directive.line), f"{block.name}: {' '.join(directive.words)}: not expressed")

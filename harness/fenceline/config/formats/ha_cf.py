@@ -1,0 +1,78 @@
+"""Parse ha.cf, and translate it to a corosync.conf for clusters that run Pacemaker on Heartbeat; see ha.cf(5)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.values import FALSE
+from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.source import Source
+
+#: Directives that do not affect how the cluster reacts to failures.
+IRRELEVANT_DIRECTIVES = frozenset({"logfile", "debugfile", "logfacility", "use_logd", "conn_logd_time", "debug", "coredumps",
+                    "compression", "compression_threshold", "traditional_compression", "apiauth", "hopfudge",
+                    "autojoin", "baud", "syslogmsgfmt"})
+MEDIA = ("ucast", "mcast", "bcast")
+_ALIASES = {"udp": "bcast"}  # obsolete name: current name
+
+
+@dataclass(frozen=True, slots=True)
+class HaCfLine:
+    """The arguments of a directive, and its location."""
+
+    text: str
+    location: str
+
+
+def parse_ha_cf(source: Source) -> dict[str, list[HaCfLine]]:
+    """Return {directive name: its lines}."""
+    directives: dict[str, list[HaCfLine]] = {}
+    for number, line in enumerate(source.text.splitlines(), 1):
+        words = line.partition("#")[0].split()
+        if words:
+            name = words[0].lower()
+            directives.setdefault(_ALIASES.get(name, name), []).append(HaCfLine(" ".join(words[1:]), source.at(number)))
+    return directives
+
+
+def as_corosync_conf(notes: Draft, source: Source) -> Directive:
+    """Return the corosync.conf equivalent of ha.cf with ``crm respawn``: the members, links and failure timeout.
+
+    Other directives get a note.
+
+    Raises:
+        FencelineError: If a duration is invalid.
+    """
+    settings = parse_ha_cf(source)
+
+    def directive(name: str, value: str, line: HaCfLine) -> Directive:
+        return Directive((name, value), int(line.location.rpartition(":")[2]))
+    totem = [Directive(("version", "2"), 1), Directive(("token_coefficient", "0"), 1)]
+    for line in settings.get("deadtime", ())[-1:]:
+        totem.append(directive("token", str(round(1000 * notes.parse_seconds(line.text, line.location))), line))
+        notes.note(line.location, f"deadtime {line.text}: replaced by Corosync's token")
+    if "deadtime" not in settings:
+        totem.append(Directive(("token", "30000"), 1))
+        notes.note(source.name, "deadtime is not set: heartbeat's default is 30s: replaced by Corosync's token")
+    links = len({device for key in MEDIA for line in settings.get(key, ())
+                 for device in (line.text.split() if key == "bcast" else line.text.split()[:1])})
+    nodes = [(name, line) for line in settings.get("node", ()) for name in line.text.split()]
+    members = [Directive(("node",), int(line.location.rpartition(":")[2]), [
+        directive("name", name, line), *(directive(f"ring{number}_addr", name, line) for number in range(max(1, links)))])
+        for name, line in nodes]
+    quorum = [Directive(("provider", "corosync_votequorum"), 1)]
+    quorum += [Directive(("two_node", "1"), 1)] if len(nodes) == 2 else []
+    for key, lines in settings.items():
+        if key not in ("node", "deadtime", "crm", "pacemaker", *MEDIA, *IRRELEVANT_DIRECTIVES):
+            for line in lines:
+                notes.note(line.location, f"{key} {line.text}: specific to heartbeat: not expressed")
+    body = [Directive(("totem",), 1, totem), Directive(("quorum",), 1, quorum)]
+    return Directive((), 1, [*body, *([Directive(("nodelist",), 1, members)] if members else [])])
+
+
+def runs_pacemaker(source: Source) -> bool:
+    """Return whether ha.cf leaves the resources to Pacemaker, so that haresources is not used."""
+    directives = parse_ha_cf(source)
+    return any(line.text.lower() not in FALSE for key in ("crm", "pacemaker")
+               for line in directives.get(key, ()))
