@@ -14,7 +14,7 @@ from types import SimpleNamespace as Thing
 
 import pytest
 
-from fenceline.guest.ledger import Ledger, answer
+from fenceline.guest.ledger import Ledger, handle_request
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.http_writer import parse_record, parse_records
 from fenceline.observe.log import EventLog
@@ -38,27 +38,27 @@ def port():
 
 def test_what_it_answers(tmp_path):
     ledger = Ledger(str(tmp_path / "ledger.txt"), True)
-    assert answer(ledger, b"GET", b"/", b"") == (200, b"")
-    assert answer(ledger, b"POST", b"/append", b"7")[0] == 200
-    assert answer(ledger, b"POST", b"/append", b"seven")[0] == 400
-    assert answer(ledger, b"DELETE", b"/", b"")[0] == 404
-    assert answer(ledger, b"GET", b"/ledger", b"")[1].split() == [b"7", socket.gethostname().encode(), b"1"]
+    assert handle_request(ledger, b"GET", b"/", b"") == (200, b"")
+    assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
+    assert handle_request(ledger, b"POST", b"/append", b"seven")[0] == 400
+    assert handle_request(ledger, b"DELETE", b"/", b"")[0] == 404
+    assert handle_request(ledger, b"GET", b"/ledger", b"")[1].split() == [b"7", socket.gethostname().encode(), b"1"]
 
 
 def test_a_disk_that_refuses_is_no_acknowledgement(tmp_path):
     ledger = Ledger(str(tmp_path / "ledger.txt"), True)
     ledger._fd = -1
-    assert answer(ledger, b"POST", b"/append", b"7")[0] == 500
+    assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 500
 
 
 def test_nothing_is_left_of_a_record_that_did_not_fit(tmp_path, monkeypatch):
     """Seen on a full disk: "a line that nobody wrote: '3136 gfs'"."""
     ledger, write = Ledger(str(tmp_path / "ledger.txt"), True), os.write
-    assert answer(ledger, b"POST", b"/append", b"7")[0] == 200
+    assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
     with monkeypatch.context() as full:
         full.setattr(os, "write", lambda fd, data: write(fd, data[:3] if fd == ledger._fd else data))
-        assert answer(ledger, b"POST", b"/append", b"8")[0] == 500
-    assert answer(ledger, b"POST", b"/append", b"9")[0] == 200
+        assert handle_request(ledger, b"POST", b"/append", b"8")[0] == 500
+    assert handle_request(ledger, b"POST", b"/append", b"9")[0] == 200
     assert parse_records(ledger.read().decode()) == [[7, socket.gethostname(), 1], [9, socket.gethostname(), 3]]
 
 
@@ -73,7 +73,7 @@ def test_a_shared_ledger_puts_each_record_aside_first_and_clears_up(tmp_path, mo
     monkeypatch.setattr(os, "open", lambda path, *rest: made.append(str(path)) or opened(path, *rest))
     ledger = Ledger(str(tmp_path / "ledger.txt"), True, True)
     assert not left.exists() and other.exists()
-    assert answer(ledger, b"POST", b"/append", b"7")[0] == 200
+    assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
     made = [path for path in made if path.startswith(str(tmp_path))]  # another test's thread may open something, too
     assert made[-1] == str(tmp_path / f"ledger.txt.{socket.gethostname()}.1")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["ledger.txt", other.name]
@@ -81,9 +81,9 @@ def test_a_shared_ledger_puts_each_record_aside_first_and_clears_up(tmp_path, mo
 
 def test_no_record_without_its_file_aside(tmp_path):
     ledger = Ledger(str(tmp_path / "ledger.txt"), True, True)
-    ledger._aside = str(tmp_path / "no-such-folder" / "x")
-    assert answer(ledger, b"POST", b"/append", b"7")[0] == 500
-    assert answer(ledger, b"GET", b"/ledger", b"") == (200, b"")
+    ledger._temporary_prefix = str(tmp_path / "no-such-folder" / "x")
+    assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 500
+    assert handle_request(ledger, b"GET", b"/ledger", b"") == (200, b"")
 
 
 @pytest.mark.parametrize("shared", [True, False])
@@ -91,7 +91,7 @@ def test_who_appends_to_a_shared_ledger_has_locked_it(tmp_path, shared):
     """Two nodes that append at the same moment would overwrite each other's records on GFS2."""
     path = tmp_path / "ledger.txt"
     ledger, answers = Ledger(str(path), True, shared), []
-    append = threading.Thread(target=lambda: answers.append(answer(ledger, b"POST", b"/append", b"7")))
+    append = threading.Thread(target=lambda: answers.append(handle_request(ledger, b"POST", b"/append", b"7")))
     with path.open("rb") as other_node:
         fcntl.flock(other_node, fcntl.LOCK_EX)
         append.start()
@@ -108,14 +108,14 @@ def test_no_record_without_the_lock_and_none_is_kept_by_a_failure(tmp_path, monk
     ledger = Ledger(str(path), True, True)
     write = os.write
     monkeypatch.setattr(os, "write", lambda fd, data: 0 if fd == ledger._fd else write(fd, data))
-    assert answer(ledger, b"POST", b"/append", b"7") == (500, b"a part of the record was written")
+    assert handle_request(ledger, b"POST", b"/append", b"7") == (500, b"a part of the record was written")
     with path.open("rb") as other_node:
         fcntl.flock(other_node, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
     def refuse(*_):
         raise OSError("no locks available")
     monkeypatch.setattr(fcntl, "flock", refuse)
-    assert answer(ledger, b"POST", b"/append", b"8") == (500, b"no locks available")
+    assert handle_request(ledger, b"POST", b"/append", b"8") == (500, b"no locks available")
     assert path.read_bytes() == b""
 
 

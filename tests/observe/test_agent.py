@@ -101,7 +101,7 @@ def test_a_full_port_never_blocks_and_ticks_go_first(pipe):
         out.put("tick", {})
     out.put("mount", {"mountpoint": "/srv/www"})
     out.flush()  # would wait for ever if it blocked
-    assert out.size <= agent.BUFFER + 100
+    assert out.size <= agent.SOFT_LIMIT + 100
     got = b""
     while out.size:
         got += os.read(read, 1 << 20)
@@ -248,7 +248,7 @@ def test_what_came_while_it_looked_at_the_ports_is_told_before_them(pipe, monkey
 
 
 def test_where_the_kernel_tells_of_its_listeners_ports_are_looked_at_only_then(pipe, monkeypatch, tmp_path):
-    monkeypatch.setattr(agent, "LISTENERS", str(tmp_path / "listeners"))
+    monkeypatch.setattr(agent, "LISTENERS_FILE", str(tmp_path / "listeners"))
     untold = agent.Agent({"ports": [1]}, pipe[1])
     (tmp_path / "listeners").touch()
     told = agent.Agent({"ports": [1]}, pipe[1])

@@ -1,22 +1,23 @@
-"""The agent in a guest: tells the host, line by line over a serial port, what changes on its node.
+r"""The guest agent: reports changes on its node to the host, as JSON lines over a serial port.
 
-Runs under Debian 12's ``python3 -S`` with the standard library only. Of Fenceline there is only what the seed puts
-beside it, each where the topology needs it: ``membership`` (the stack's own), ``drbdwatch``, ``machinewatch``. One
-JSON line {"kind", "data"} per observation, without any time: the host stamps what arrives.
-Use: agent.py [CONFIG], a JSON file (default /etc/fenceline/agent.json):
+It runs under Debian 12's ``python3 -S`` with only the standard library. The seed adds these modules where the topology
+needs them: ``membership`` (from the stack), ``drbdwatch`` and ``machinewatch``. Each observation is one line {"kind",
+"data"} without a time; the host timestamps it on arrival.
+
+Usage: agent.py [CONFIG], where CONFIG is a JSON file (default /etc/fenceline/agent.json):
 
     {"device": null, "mountpoints": ["/srv/www"], "addresses": ["192.168.98.244"], "ports": [80],
      "logs": ["/var/log/corosync/corosync.log"],
-     "lines": {"unclean": ["/var/log/pacemaker/pacemaker.log", "node (?P<target>\\S+) will be fenced: (?P<why>.+)"]},
+     "lines": {"unclean": ["/var/log/pacemaker/pacemaker.log", "node (?P<target>\S+) will be fenced: (?P<why>.+)"]},
      "keys": {"disks": {"www": "/sys/kernel/config/target/core/iblock_0/www/pr"},
               "initiators": {"iqn.2026-01.io.fenceline:web:node1": "node1"}},
      "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"], "instances": ["web"]}}
 
-Without a "device" it takes the serial line that the machine's driver gives it.
+Without a "device", the agent uses the serial line that the machine's driver provides.
 
-Pushed by the kernel or by Corosync: mounts, addresses, quorum, DRBD's states. Polled: ports and, on the
-target, keys of persistent reservations (100 ms), log files and DRBD's count of blocks out of sync (250 ms). Where the
-kernel tells that its listeners have changed, ports are looked at only then.
+The kernel or Corosync pushes changes of mounts, addresses, quorum and DRBD states. Listening ports and, on the target,
+persistent reservation keys are polled every 100 ms. Log files and DRBD's out-of-sync count are polled every 250 ms. If
+the kernel signals changes of its listening sockets, ports are polled only after such a signal.
 """
 
 import contextlib
@@ -34,13 +35,13 @@ import tty
 from collections import deque
 
 CONFIG = "/etc/fenceline/agent.json"
-LISTENERS = "/sys/kernel/tcp_listeners"  # of the kernel of machines in virtual time: its patch 0017
-TICK = 0.250  # s
-PORT_POLL = 0.100  # s
+LISTENERS_FILE = "/sys/kernel/tcp_listeners"  # exists only in virtual time (kernel patch 0017)
+TICK_S = 0.250
+PORT_POLL_S = 0.100
 LOG_LINES_PER_S = 200
 LOG_LINE_LENGTH = 500  # characters
-BUFFER = 64 * 1024  # bytes that may wait for the serial port before ticks and log lines are dropped
-HARD_LIMIT = 4 * BUFFER  # bytes: beyond this all is dropped, and told anew when the port takes lines again
+SOFT_LIMIT = 64 * 1024  # queued bytes above which ticks and log lines are dropped
+HARD_LIMIT = 4 * SOFT_LIMIT  # queued bytes above which everything is dropped, and reported again later
 RTMGRP_IPV4_IFADDR = 0x10
 NLMSG_ERROR, NLMSG_DONE = 2, 3
 SOCK_DIAG_BY_FAMILY = 20  # linux/sock_diag.h
@@ -49,14 +50,16 @@ RTM_NEWADDR, RTM_DELADDR, RTM_GETADDR = 20, 21, 22
 IFA_LOCAL, IFA_ADDRESS = 2, 1
 
 
-# --- pure parsers ---
+# Parsers
 
 
 def parse_mountinfo(text, mountpoints):
-    """{mountpoint: (source, fstype)} of those ``mountpoints`` that are mounted by /proc/self/mountinfo's ``text``.
+    """Return {mountpoint: (source, fstype)} for the ``mountpoints`` that appear in the ``text`` of
+    /proc/self/mountinfo.
 
-    Of several mounts on one mountpoint the last, which hides the others."""
-    found = {}
+    Of several mounts on one mountpoint, the last is returned, because it hides the others.
+    """
+    mounts = {}
     for line in text.splitlines():
         left, separator, right = line.partition(" - ")
         fields, rest = left.split(), right.split()
@@ -64,19 +67,21 @@ def parse_mountinfo(text, mountpoints):
             raise ValueError(f"not a line of mountinfo: {line[:120]!r}")
         mountpoint = unescape(fields[4])
         if mountpoint in mountpoints:
-            found[mountpoint] = (unescape(rest[1]), rest[0])
-    return found
+            mounts[mountpoint] = (unescape(rest[1]), rest[0])
+    return mounts
 
 
 def unescape(text):
-    """mountinfo writes blanks and backslashes as three octal digits."""
+    """Decode the octal escapes that mountinfo uses for blanks and backslashes."""
     return re.sub(r"\\([0-7]{3})", lambda match: chr(int(match.group(1), 8)), text)
 
 
 def netlink_messages(data):
-    """(type, message with its header) of each of netlink's messages in ``data``.
+    """Yield (type, message including its header) for each netlink message in ``data``.
 
-    Raises ValueError for one that is cut short."""
+    Raises:
+        ValueError: If a message is truncated.
+    """
     offset = 0
     while offset + 16 <= len(data):
         length, kind = struct.unpack_from("=IH", data, offset)
@@ -87,68 +92,76 @@ def netlink_messages(data):
 
 
 def parse_addresses(data):
-    """[(ip, interface index, present)] of the RTM_NEWADDR and RTM_DELADDR messages in netlink's ``data``; None,
-    not a triple, for the end of a dump.
+    """Return (ip, interface index, present) for each RTM_NEWADDR and RTM_DELADDR message in ``data``.
 
-    Raises ValueError for a message that is cut short."""
-    found = []
+    The end of a dump appears in the list as None.
+
+    Raises:
+        ValueError: If a message is truncated.
+    """
+    changes = []
     for kind, message in netlink_messages(data):
         if kind == NLMSG_DONE:
-            found.append(None)
+            changes.append(None)
         if kind in (RTM_NEWADDR, RTM_DELADDR):
             family, index = struct.unpack_from("=B3xI", message, 16)
             attributes = parse_attributes(message[24:])
-            # IFA_ADDRESS is the peer's on a point-to-point link; IFA_LOCAL is ours
+            # On a point-to-point link IFA_ADDRESS is the peer's address, so prefer IFA_LOCAL.
             raw = attributes.get(IFA_LOCAL, attributes.get(IFA_ADDRESS, b""))
             if family == socket.AF_INET and len(raw) == 4:
-                found.append((socket.inet_ntoa(raw), index, kind == RTM_NEWADDR))
-    return found
+                changes.append((socket.inet_ntoa(raw), index, kind == RTM_NEWADDR))
+    return changes
 
 
 def parse_attributes(data):
-    """{type: value} of netlink's attributes."""
-    found, offset = {}, 0
+    """Return {type: value} for the netlink attributes in ``data``."""
+    attributes, offset = {}, 0
     while offset + 4 <= len(data):
         length, kind = struct.unpack_from("=HH", data, offset)
         if length < 4:
             break
-        found[kind] = data[offset + 4:offset + length]
+        attributes[kind] = data[offset + 4:offset + length]
         offset += (length + 3) & ~3
-    return found
+    return attributes
 
 
 def parse_listening(data, ports):
-    """Those of ``ports`` on which a socket listens by sock_diag(7)'s answer ``data``, and whether it was its end.
+    """Parse a sock_diag(7) reply. Return the ``ports`` that have a listener, and whether the reply is complete.
 
-    Raises OSError: the kernel refused to answer; ValueError: a message that is cut short."""
-    found = set()
+    Raises:
+        OSError: If the kernel rejected the request.
+        ValueError: If a message is truncated.
+    """
+    listening = set()
     for kind, message in netlink_messages(data):
         if kind == NLMSG_DONE:
-            return found, True
+            return listening, True
         if kind == NLMSG_ERROR:
             code = -struct.unpack_from("=i", message, 16)[0]
-            raise OSError(code, f"the kernel does not tell who listens: {os.strerror(code)} (CONFIG_INET_DIAG)")
+            raise OSError(code, f"the kernel can't list listening sockets: {os.strerror(code)} (CONFIG_INET_DIAG)")
         if kind == SOCK_DIAG_BY_FAMILY:  # struct inet_diag_msg: family, state, timer, retransmissions, source port
             port, = struct.unpack_from("!H", message, 20)
             if port in ports:
-                found.add(port)
-    return found, False
+                listening.add(port)
+    return listening, False
 
 
 def parse_registered(text, initiators):
-    """The nodes, as ``initiators`` {iSCSI name: node} calls them, whose keys LIO's ``res_pr_registered_i_pts``
-    lists."""
+    """Return the nodes whose keys LIO's ``res_pr_registered_i_pts`` lists. ``initiators`` maps iSCSI names to nodes."""
     if "SPC-3 PR Registrations" not in text:
         raise ValueError(f"not a list of registrations: {text[:80]!r}")
     return {initiators[name] for name in re.findall(r" Node: (\S+?)(?:,i,\S+)? Key: ", text) if name in initiators}
 
 
-# --- the way out ---
+# Output
 
 
 class Outbox:
-    """What waits for the serial port. Never blocks: when the host does not read, ticks and log lines go first;
-    at last everything goes, and ``lost`` says that the whole state must be told anew."""
+    """The queue of lines for the serial port. It never blocks.
+
+    If the host does not read, ticks and log lines are dropped first. Eventually everything is dropped and ``lost`` is
+    set, which means that the whole state must be reported again.
+    """
 
     def __init__(self, fd):
         self.fd = fd
@@ -157,9 +170,9 @@ class Outbox:
         self._lines = deque()
 
     def put(self, kind, data):
-        """Queues a line."""
+        """Queue a line."""
         line = (json.dumps({"kind": kind, "data": data}, separators=(",", ":")) + "\n").encode()
-        if self.size + len(line) > BUFFER and kind in ("tick", "log"):
+        if self.size + len(line) > SOFT_LIMIT and kind in ("tick", "log"):
             return
         if self.size + len(line) > HARD_LIMIT:
             self.clear()
@@ -169,7 +182,7 @@ class Outbox:
         self.size += len(line)
 
     def clear(self):
-        """Forgets all lines but the one that may be half written."""
+        """Drop all lines except the first, which may be partly written."""
         head = self._lines[0] if self._lines else None
         self._lines.clear()
         if head is not None:
@@ -177,14 +190,14 @@ class Outbox:
         self.size = len(head or b"")
 
     def flush(self):
-        """Writes what the port takes now."""
+        """Write as much as the port accepts now."""
         while self._lines:
             try:
                 written = os.write(self.fd, self._lines[0])
             except BlockingIOError:
                 return
             except OSError as error:
-                if error.errno in (errno.EIO, errno.EAGAIN, errno.EINTR):  # no host at the other end, for now
+                if error.errno in (errno.EIO, errno.EAGAIN, errno.EINTR):  # the host is not connected at the moment
                     return
                 raise
             self.size -= written
@@ -195,7 +208,7 @@ class Outbox:
 
 
 class LogTail:
-    """New lines of one file, across rotation and truncation. What was there at the start is left out."""
+    """Follows a file across rotation and truncation, starting at its current end."""
 
     def __init__(self, path):
         self.path = path
@@ -212,7 +225,7 @@ class LogTail:
                 os.lseek(self._fd, 0, os.SEEK_END)
 
     def read(self):
-        """The complete lines since the last call."""
+        """Return the complete lines that were added since the last call."""
         if self._fd < 0:
             self._open()
             if self._fd < 0:
@@ -220,7 +233,7 @@ class LogTail:
         lines = self._more()
         with contextlib.suppress(OSError):
             status = os.stat(self.path)
-            if status.st_ino != self._inode:  # rotated: the old one has been read to its end
+            if status.st_ino != self._inode:  # rotated; the old file has been read to its end
                 os.close(self._fd)
                 self._fd = -1
                 self._open()
@@ -231,22 +244,22 @@ class LogTail:
         return lines
 
     def _more(self):
-        found = []
-        for _ in range(16):  # 1 MiB a turn: a flood must not keep the agent from its other work
+        lines = []
+        for _ in range(16):  # at most 1 MiB per call, so that a flood does not starve the other checks
             chunk = os.read(self._fd, 65536) if self._fd >= 0 else b""
             if not chunk:
                 break
-            *whole, self._rest = (self._rest + chunk).split(b"\n")
+            *complete_lines, self._rest = (self._rest + chunk).split(b"\n")
             self._rest = self._rest[-4096:]
-            found += [line.decode("utf-8", "replace")[:LOG_LINE_LENGTH] for line in whole]
-        return found
+            lines += [line.decode("utf-8", "replace")[:LOG_LINE_LENGTH] for line in complete_lines]
+        return lines
 
 
-# --- the agent ---
+# The agent
 
 
 class Agent:
-    """Watches one node as ``config`` says, and writes to ``fd``."""
+    """Watches one node according to ``config``, and writes its reports to ``fd``."""
 
     def __init__(self, config, fd):
         self.out = Outbox(fd)
@@ -278,12 +291,12 @@ class Agent:
         self._diag = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 4)  # NETLINK_SOCK_DIAG
         self._listeners, self._ports_stirred = None, True
         with contextlib.suppress(FileNotFoundError):
-            self._listeners = os.open(LISTENERS, os.O_RDONLY)
+            self._listeners = os.open(LISTENERS_FILE, os.O_RDONLY)
             self._poll.register(self._listeners, select.POLLPRI)
         if config.get("membership"):
             from membership import watch
             watch(config["membership"], self._quorum_from_thread).start()
-        self.machines = {name: {**told, "present": False} for name, told in (config.get("machines") or {}).items()}
+        self.machines = {name: {**settings, "present": False} for name, settings in (config.get("machines") or {}).items()}
         if self.machines:
             from machinewatch import MachineWatch
             for name in self.machines:
@@ -295,12 +308,12 @@ class Agent:
             DrbdWatch(lambda line: self._from_thread(self._tell_drbd, line)).start()
 
     def begin(self):
-        """Tells everything, as if nothing had been told."""
+        """Report the complete state, as at the start."""
         self.out.put("agent.start", {})
         self.mounts, self.devices, self.listening = {}, {}, None
-        now = self._read_mounts()
+        current = self._read_mounts()
         for mountpoint in self.mountpoints:
-            if mountpoint not in now:
+            if mountpoint not in current:
                 self._put_mount(mountpoint, "", "", False)
         self.look_at_mounts()
         self._is_first_dump = True
@@ -308,8 +321,8 @@ class Agent:
         self.look_at_ports()
         self.registered = {}
         self.look_at_keys()
-        for name, told in self.machines.items():
-            self._tell_machine(name, told["present"])
+        for name, state in self.machines.items():
+            self._tell_machine(name, state["present"])
         if "unclean" in self.lines:
             self.out.put("unclean.watch", {})
         if self.quorum is not None:
@@ -319,12 +332,12 @@ class Agent:
                 self.out.put(kind, data)
 
     def run(self):
-        """Watches for ever."""
+        """Watch the node forever."""
         self.begin()
         next_tick = next_ports = time.monotonic()
         while True:
             self.out.flush()
-            if self.out.lost and self.out.size < BUFFER:
+            if self.out.lost and self.out.size < SOFT_LIMIT:
                 self.out.lost = False
                 self.begin()
                 continue
@@ -333,23 +346,23 @@ class Agent:
             else:
                 with contextlib.suppress(KeyError):
                     self._poll.unregister(self.out.fd)
-            polls = self.ports and self._ports_stirred or self.keys["disks"]
-            due = min(next_tick, next_ports) if polls else next_tick
+            needs_polling = self.ports and self._ports_stirred or self.keys["disks"]
+            due = min(next_tick, next_ports) if needs_polling else next_tick
             self._look(self._poll.poll(max(0.0, (due - time.monotonic()) * 1000)))
             now = time.monotonic()
-            if not polls:
-                # not at once: `nginx -t` and its like listen for a moment, and serve nobody
-                next_ports = now + PORT_POLL / 2
+            if not needs_polling:
+                # Wait a little: programs like `nginx -t` listen briefly without serving.
+                next_ports = now + PORT_POLL_S / 2
             elif now >= next_ports:
                 self.look_at_ports()
                 self.look_at_keys()
-                next_ports = now + PORT_POLL
+                next_ports = now + PORT_POLL_S
             if now >= next_tick:
                 self.out.put("tick", {})
                 self.look_at_logs()
                 self.look_at_lines()
                 self.look_at_drbd()
-                next_tick = now + TICK
+                next_tick = now + TICK_S
 
     def _look(self, ready):
         for fd, events in ready:
@@ -358,7 +371,7 @@ class Agent:
             elif fd == self._netlink.fileno():
                 self._look_at_addresses()
             elif fd == self._listeners:
-                os.pread(fd, 1, 0)  # sysfs tells of it until it is read
+                os.pread(fd, 1, 0)  # sysfs keeps signalling until the file is read
                 self._ports_stirred = True
             elif fd == self._wake_in:
                 with contextlib.suppress(BlockingIOError):
@@ -367,7 +380,7 @@ class Agent:
                     action, *arguments = self._pending.popleft()
                     action(*arguments)
             elif events & (select.POLLERR | select.POLLHUP):
-                time.sleep(0.05)  # a serial port without a host: don't spin
+                time.sleep(0.05)  # the serial port has no host; avoid spinning
 
     def _read_mounts(self):
         os.lseek(self._mountinfo, 0, os.SEEK_SET)
@@ -379,14 +392,14 @@ class Agent:
             chunks.append(chunk)
 
     def look_at_mounts(self):
-        now = self._read_mounts()
+        current = self._read_mounts()
         for mountpoint, (source, fstype) in self.mounts.items():
-            if now.get(mountpoint) != (source, fstype):
+            if current.get(mountpoint) != (source, fstype):
                 self._put_mount(mountpoint, source, fstype, False)
-        for mountpoint, (source, fstype) in now.items():
+        for mountpoint, (source, fstype) in current.items():
             if self.mounts.get(mountpoint) != (source, fstype):
                 self._put_mount(mountpoint, source, fstype, True)
-        self.mounts = now
+        self.mounts = current
 
     def _put_mount(self, mountpoint, source, fstype, mounted):
         self.out.put("mount", {"source": source, "mountpoint": mountpoint, "fstype": fstype,
@@ -408,17 +421,17 @@ class Agent:
                     raise
                 self._ask_for_addresses()  # messages were lost
                 continue
-            for found in parse_addresses(data):
-                if found is None:
+            for change in parse_addresses(data):
+                if change is None:
                     self._end_of_dump()
-                elif found[0] in self.addresses:
-                    self._look_at_address(*found)
+                elif change[0] in self.addresses:
+                    self._look_at_address(*change)
 
     def _look_at_address(self, ip, index, present):
         key = (ip, index)
         try:
             device = socket.if_indextoname(index)
-        except OSError:  # gone already
+        except OSError:  # the device has been removed
             device = self.devices.get(key, str(index))
         if present != (key in self.devices):
             self.out.put("address", {"ip": ip, "device": device, "present": present})
@@ -432,7 +445,7 @@ class Agent:
     def _end_of_dump(self):
         if self._dump is None:
             return
-        for key in [key for key in self.devices if key not in self._dump]:  # its message was lost
+        for key in [key for key in self.devices if key not in self._dump]:  # the notification of its removal was lost
             self._look_at_address(*key, False)
         self._dump = None
         if self._is_first_dump:
@@ -444,92 +457,93 @@ class Agent:
         if not self.ports:
             return
         self._ports_stirred = self._listeners is None
-        now = self._who_listens()
+        current = self._who_listens()
         if self.listening is not None:
-            # what came until then is told first: so an address or a mount that is told after a port came after it
+            # Report pending changes first, so that an address or mount reported after a port really came after it.
             self._look(self._poll.poll(0))
-        for port in sorted(self.ports if self.listening is None else now ^ self.listening):
-            self.out.put("listen", {"port": port, "present": port in now})
-        self.listening = now
+        for port in sorted(self.ports if self.listening is None else current ^ self.listening):
+            self.out.put("listen", {"port": port, "present": port in current})
+        self.listening = current
 
     def _who_listens(self):
-        """Those of the ports on which a socket listens.
+        """Return the watched ports that have a listening socket.
 
-        Not by /proc/net/tcp: for that the kernel looks through the table of all connections, whose size is that of the
-        memory, which took a sixth of a node's CPU time."""
-        now = set()
+        /proc/net/tcp is not used: reading it scans the whole connection table, which grows with the memory size, and
+        took a sixth of a node's CPU time.
+        """
+        listening = set()
         for family in (socket.AF_INET, socket.AF_INET6):
-            # struct inet_diag_req_v2: family, protocol, what else to tell, states, any socket
+            # struct inet_diag_req_v2: family, protocol, extensions, states, any socket
             request = struct.pack("=BBBxI48x", family, socket.IPPROTO_TCP, 0, 1 << TCP_LISTEN)
             self._diag.send(struct.pack("=IHHII", 16 + len(request), SOCK_DIAG_BY_FAMILY, 0x301, 0, 0) + request)
             is_end = False
             while not is_end:
-                found, is_end = parse_listening(self._diag.recv(65536), self.ports)
-                now |= found
-        return now
+                ports, is_end = parse_listening(self._diag.recv(65536), self.ports)
+                listening |= ports
+        return listening
 
     def look_at_keys(self):
-        """Who may write to the disks that this node exports: all, or those whose keys are registered."""
+        """Report which nodes may write to each exported disk: all nodes, or if it is reserved, the registered ones."""
         for disk, folder in self.keys["disks"].items():
             try:
                 with open(folder + "/res_holder") as file:
                     is_reserved = not file.read().startswith("No ")
                 with open(folder + "/res_pr_registered_i_pts") as file:
                     registered = parse_registered(file.read(), self.keys["initiators"])
-            except OSError:  # the target is being made
+            except OSError:  # the target is still being set up
                 continue
             for node in self.keys["initiators"].values():
-                now = node in registered, node in registered or not is_reserved
-                before = self.registered.get((disk, node))
-                if now != before:
-                    self.registered[disk, node] = now
-                    self.out.put("scsi.key", {"lun": disk, "node": node, "registered": now[0], "writes": now[1],
-                                              "preempted": bool(before and before[0]) and not now[1]})
+                current = node in registered, node in registered or not is_reserved
+                previous = self.registered.get((disk, node))
+                if current != previous:
+                    self.registered[disk, node] = current
+                    self.out.put("scsi.key", {"lun": disk, "node": node, "registered": current[0], "writes": current[1],
+                                              "preempted": bool(previous and previous[0]) and not current[1]})
 
     def look_at_logs(self):
-        self._line_budget = min(float(LOG_LINES_PER_S), self._line_budget + LOG_LINES_PER_S * TICK)
+        self._line_budget = min(float(LOG_LINES_PER_S), self._line_budget + LOG_LINES_PER_S * TICK_S)
         for tail in self.tails:
             lines = tail.read()
-            room = int(self._line_budget)
-            for line in lines[:room]:
+            allowance = int(self._line_budget)
+            for line in lines[:allowance]:
                 self.out.put("log", {"file": tail.path, "line": line})
-            self._line_budget -= min(len(lines), room)
-            if len(lines) > room:
+            self._line_budget -= min(len(lines), allowance)
+            if len(lines) > allowance:
                 self.out.put("log", {"file": tail.path,
-                                     "line": f"[fenceline: {len(lines) - room} lines dropped]"})
+                                     "line": f"[fenceline: {len(lines) - allowance} lines dropped]"})
 
     def look_at_lines(self):
         for tail, patterns in self.lines.values():
             for line in tail.read():
                 for kind, pattern in patterns.items():
-                    if found := pattern.search(line):
-                        self.out.put(kind, found.groupdict())
+                    if match := pattern.search(line):
+                        self.out.put(kind, match.groupdict())
 
     def look_at_drbd(self):
         if self.drbd is None:
             return
-        with contextlib.suppress(OSError), open("/proc/drbd") as file:  # not there: the module is not loaded
+        with contextlib.suppress(OSError), open("/proc/drbd") as file:  # missing if the module is not loaded
             for kind, data in self.drbd.look(file.read()):
                 self.out.put(kind, data)
 
-    def _tell_machine(self, name, runs):
-        """A virtual machine has its address and its port wherever it runs."""
-        told = self.machines[name]
-        told["present"] = runs
-        self.out.put("address", {"ip": told["ip"], "device": name, "present": runs})
-        self.out.put("listen", {"port": told["port"], "present": runs, "machine": name})
+    def _tell_machine(self, name, is_running):
+        """Report the address and port of a virtual machine resource, which are present wherever it runs."""
+        state = self.machines[name]
+        state["present"] = is_running
+        self.out.put("address", {"ip": state["ip"], "device": name, "present": is_running})
+        self.out.put("listen", {"port": state["port"], "present": is_running, "machine": name})
 
     def _tell_drbd(self, line):
         if line is None:
             before = self.drbd.snapshot()
             self.drbd.lost()
-            found = [one for one in self.drbd.snapshot() if one not in before]
+            events = [event for event in self.drbd.snapshot() if event not in before]
         else:
             try:
-                found = self.drbd.feed(line)
+                events = self.drbd.feed(line)
             except ValueError as error:
-                found = [("log", {"file": "agent", "line": str(error)})]
-        for kind, data in found:
+                events = [("log", {"file": "agent", "line": str(error)})]
+        for kind, data in events:
             self.out.put(kind, data)
 
     def _from_thread(self, *call):
@@ -548,16 +562,19 @@ class Agent:
             self.out.put("quorum", state)
 
 
-def default_device(cpuinfo, is_there=os.path.exists):
-    """The agent's serial line: in virtual time the first virtio console; otherwise UML's is ssl0, and QEMU's the
-    second, as the first is the console."""
-    if is_there("/dev/hvc0"):
+def default_device(cpuinfo, exists=os.path.exists):
+    """Return the agent's serial line.
+
+    That is the first virtio console in virtual time, ssl0 under UML, and the second serial port under QEMU, whose first
+    is the console.
+    """
+    if exists("/dev/hvc0"):
         return "/dev/hvc0"
     return "/dev/ttyS0" if "User Mode Linux" in cpuinfo else "/dev/ttyS1"
 
 
 def open_port(path):
-    """The serial port, raw and non-blocking; other files (tests) as they are."""
+    """Open ``path`` for non-blocking writes, and put it into raw mode if it is a terminal. Tests pass other files."""
     fd = os.open(path, os.O_WRONLY | os.O_NOCTTY | os.O_NONBLOCK)
     if os.isatty(fd):
         tty.setraw(fd)

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""Runs in the guest as /usr/sbin/fence_fenceline: one fencing agent for all nodes of the cluster, by plug.
+"""/usr/sbin/fence_fenceline in the guest: one fence agent for all nodes, which selects the node by plug.
 
-For tools that configure a single device (cts-lab, Ansible roles, a cluster's own scripts): which BMC a plug means, and
-how it is spoken to, stands in /etc/fenceline/bmcs.json; the BMC is asked by the stock fence_ipmilan.
+It is for tools that configure a single fence device (cts-lab, Ansible roles, a cluster's own scripts).
+/etc/fenceline/bmcs.json maps each plug to its BMC's address and credentials. The stock fence_ipmilan sends the request.
 """
 
 import json
@@ -11,8 +11,8 @@ import sys
 
 BMCS = "/etc/fenceline/bmcs.json"
 AGENT = "/usr/sbin/fence_ipmilan"
-PASSED_ON = ("on", "off", "reboot", "status")
-LETTERS = {"-o": "action", "--action": "action", "-n": "plug", "--plug": "plug"}
+FORWARDED_ACTIONS = ("on", "off", "reboot", "status")
+OPTION_NAMES = {"-o": "action", "--action": "action", "-n": "plug", "--plug": "plug"}
 METADATA = """<?xml version="1.0" ?>
 <resource-agent name="fence_fenceline" shortdesc="Fenceline's fencing agent for all nodes">
 <longdesc>Switches a node's power by its BMC, which it finds by the node's name.</longdesc>
@@ -35,27 +35,27 @@ METADATA = """<?xml version="1.0" ?>
 
 
 def read_options(arguments, lines):
-    """What it is told: by options on the command line, or else by NAME=VALUE on stdin."""
-    found = {}
-    words = list(arguments)
-    while words:
-        name, given, value = words.pop(0).partition("=")
-        if name not in LETTERS:
+    """Return the options from the command line or, if that is empty, from NAME=VALUE ``lines`` on stdin."""
+    options = {}
+    remaining = list(arguments)
+    while remaining:
+        name, separator, value = remaining.pop(0).partition("=")
+        if name not in OPTION_NAMES:
             sys.exit("fence_fenceline: unknown option " + name)
-        found[LETTERS[name]] = value if given else words.pop(0) if words else ""
+        options[OPTION_NAMES[name]] = value if separator else remaining.pop(0) if remaining else ""
     if not arguments:
         for line in lines:
-            name, given, value = line.strip().partition("=")
-            if given and not line.startswith("#"):
-                found[name] = value
-    return found
+            name, separator, value = line.strip().partition("=")
+            if separator and not line.startswith("#"):
+                options[name] = value
+    return options
 
 
-def ask(bmc, action):
-    """The exit status of fence_ipmilan for one BMC."""
-    told = {"ip": bmc["address"], "ipport": bmc["port"], "username": bmc["user"], "password": bmc["password"],
+def run_fence_ipmilan(bmc, action):
+    """Run fence_ipmilan for one BMC, and return its exit status."""
+    parameters = {"ip": bmc["address"], "ipport": bmc["port"], "username": bmc["user"], "password": bmc["password"],
             "lanplus": 1, "power_wait": 0, "action": action}
-    text = "".join(f"{name}={value}\n" for name, value in told.items())
+    text = "".join(f"{name}={value}\n" for name, value in parameters.items())
     return subprocess.run([AGENT], input=text.encode(), check=False).returncode
 
 
@@ -65,25 +65,25 @@ def main(arguments, lines):
     if action in ("metadata", "meta-data"):
         print(METADATA)
         return 0
-    with open(BMCS) as text:
-        bmcs = json.load(text)
+    with open(BMCS) as file:
+        bmcs = json.load(file)
     if action == "list":
         for node in bmcs:
             print(f"{node},{node}")
         return 0
     if action == "list-status":
-        words = {0: "on", 2: "off"}
+        state_by_status = {0: "on", 2: "off"}
         for node, bmc in bmcs.items():
-            print(f"{node},,{words.get(ask(bmc, 'status'), 'unknown')}")
+            print(f"{node},,{state_by_status.get(run_fence_ipmilan(bmc, 'status'), 'unknown')}")
         return 0
     if action in ("monitor", "validate-all"):
         return 0 if bmcs else 1
     plug = options.get("plug") or options.get("port") or options.get("nodename")
-    if action not in PASSED_ON or plug not in bmcs:
-        print(f"fence_fenceline: {action} of {plug!r}: there are {', '.join(PASSED_ON)} of {', '.join(bmcs)}",
+    if action not in FORWARDED_ACTIONS or plug not in bmcs:
+        print(f"fence_fenceline: {action} of {plug!r}: there are {', '.join(FORWARDED_ACTIONS)} of {', '.join(bmcs)}",
               file=sys.stderr)
         return 1
-    return ask(bmcs[plug], action)
+    return run_fence_ipmilan(bmcs[plug], action)
 
 
 if __name__ == "__main__":

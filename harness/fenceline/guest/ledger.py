@@ -1,20 +1,22 @@
-"""The ledger: a daemon that appends numbered records to one file and acknowledges each when it is on the disk.
+"""The server of the append workload. It appends numbered records to a file, and acknowledges each once it is on disk.
 
-Runs in a guest under Debian's ``python3 -S`` with the standard library only.
-Use: ledger.py FILE PORT PIDFILE SYNC SHARED
+It runs in a guest under Debian's ``python3 -S`` with only the standard library.
 
-    POST /append   body: the record's number; appends "NUMBER NODE SEQUENCE", fsync, then 200
+Usage: ledger.py FILE PORT PIDFILE SYNC SHARED
+
+    POST /append   body: the record's number; appends "NUMBER NODE SEQUENCE", calls fsync, then replies 200
     GET /ledger    the whole file
-    GET /          200, for who only asks whether it is there: when the file system has answered
+    GET /          a health check: 200 once the file system has responded
 
-SYNC 0 leaves out the fsync: a ledger that loses what it acknowledged, for tests of the judge.
+SYNC 0 skips the fsync, so that acknowledged records can be lost. Tests of the judge use it.
 
-SHARED 1: FILE is on a cluster file system, and other nodes append to it too. Each record is then first put into a file
-of its own, which is removed again: a new file needs locks that nobody has yet, so that no record can be written while
-the cluster's lock manager gives none. By locks that it holds already a node may rightly go on. And who appends has
-locked the file (flock, which GFS2 and OCFS2 take from the cluster's lock manager, and which a node that dies loses with
-its other locks): O_APPEND alone is no promise between nodes. GFS2 looks up where the file ends, lets go of its lock
-and then writes, so that of two nodes that append at the same moment one overwrites the other's record.
+SHARED 1 means that FILE is on a cluster file system and other nodes append to it too. Two things then change:
+
+- Each record is first written to a new temporary file. Creating a file needs new cluster locks, so no record is written
+  while the lock manager grants none. With only the locks that it already holds, a node could legitimately keep writing.
+- The append holds an flock, which GFS2 and OCFS2 take from the lock manager, and which a dead node loses with its other
+  locks. O_APPEND alone is not atomic between nodes: GFS2 looks up the end of the file, releases its lock and then
+  writes, so simultaneous appends from two nodes can overwrite each other.
 """
 
 import fcntl
@@ -23,12 +25,12 @@ import socket
 import sys
 import threading
 
-LIMIT = 65536  # bytes of a request
-SLOTS = 64  # requests at a time
+MAX_REQUEST_BYTES = 65536
+MAX_CONCURRENT_REQUESTS = 64
 
 
 class Ledger:
-    """The file; one record at a time."""
+    """The file of records. Appends are serialized."""
 
     def __init__(self, path, sync, shared=False):
         self._lock = threading.Lock()
@@ -37,30 +39,30 @@ class Ledger:
         self._node = socket.gethostname()
         self._sequence = 0
         self.path = path
-        self._aside = f"{path}.{self._node}."
-        if shared:  # what this node left when its power was cut
+        self._temporary_prefix = f"{path}.{self._node}."
+        if shared:  # remove temporary files that this node left at a power cut
             folder = os.path.dirname(path)
             for name in os.listdir(folder):
-                if f"{folder}/{name}".startswith(self._aside):
+                if f"{folder}/{name}".startswith(self._temporary_prefix):
                     os.unlink(f"{folder}/{name}")
         self._fd = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_APPEND, 0o644)
-        if sync:  # the file's name too
+        if sync:  # make the directory entry durable too
             folder = os.open(os.path.dirname(path), os.O_RDONLY)
             os.fsync(folder)
             os.close(folder)
 
     def append(self, number):
-        """Appends a record; raises OSError if it is not on the disk then."""
+        """Append a record. Raise OSError if it did not reach the disk."""
         with self._lock:
             self._sequence += 1
             line = b"%d %s %d\n" % (number, self._node.encode(), self._sequence)
             if self._shared:
-                self._put_aside(line)
+                self._write_temporary_file(line)
                 fcntl.flock(self._fd, fcntl.LOCK_EX)
             try:
                 written = os.write(self._fd, line)
                 if written != len(line):
-                    if written:  # the disk is full; the next record must not be the rest of this line
+                    if written:  # the disk is full; remove the partial line, or the next record would continue it
                         os.ftruncate(self._fd, os.lseek(self._fd, 0, os.SEEK_CUR) - written)
                     raise OSError("a part of the record was written")
             finally:
@@ -69,8 +71,8 @@ class Ledger:
             if self._sync:
                 os.fsync(self._fd)
 
-    def _put_aside(self, line):
-        name = f"{self._aside}{self._sequence}"
+    def _write_temporary_file(self, line):
+        name = f"{self._temporary_prefix}{self._sequence}"
         fd = os.open(name, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o644)
         try:
             os.write(fd, line)
@@ -79,13 +81,13 @@ class Ledger:
             os.unlink(name)
 
     def read(self):
-        """All of it."""
+        """Return the whole file."""
         with self._lock, open(self.path, "rb") as file:
             return file.read()
 
 
-def answer(ledger, method, path, body):
-    """(status, body) for a request."""
+def handle_request(ledger, method, path, body):
+    """Return (status, body) for a request."""
     try:
         if method == b"POST" and path == b"/append":
             ledger.append(int(body))
@@ -93,7 +95,7 @@ def answer(ledger, method, path, body):
         if method == b"GET" and path == b"/ledger":
             return 200, ledger.read()
         if method == b"GET" and path == b"/":
-            os.statvfs(os.path.dirname(ledger.path))  # never answered from a cache, by NFS neither
+            os.statvfs(os.path.dirname(ledger.path))  # never served from a cache, not even by NFS
             return 200, b""
         return 404, b""
     except ValueError:
@@ -103,12 +105,12 @@ def answer(ledger, method, path, body):
 
 
 def serve(peer, ledger, node):
-    """One connection, one request."""
+    """Serve one request on the connection ``peer``."""
     with peer:
         peer.settimeout(5)
         try:
             raw = b""
-            while b"\r\n\r\n" not in raw and len(raw) < LIMIT:
+            while b"\r\n\r\n" not in raw and len(raw) < MAX_REQUEST_BYTES:
                 chunk = peer.recv(4096)
                 if not chunk:
                     return
@@ -119,14 +121,14 @@ def serve(peer, ledger, node):
             for line in lines[1:]:
                 name, _, value = line.partition(b":")
                 if name.strip().lower() == b"content-length":
-                    length = min(int(value), LIMIT)
+                    length = min(int(value), MAX_REQUEST_BYTES)
             while len(body) < length:
                 chunk = peer.recv(4096)
                 if not chunk:
                     return
                 body += chunk
             method, path = lines[0].split()[:2]
-            status, text = answer(ledger, method, path, body)
+            status, text = handle_request(ledger, method, path, body)
             head = b"HTTP/1.0 %d x\r\nContent-Length: %d\r\nX-Node: %s\r\n\r\n" % (status, len(text), node)
             peer.sendall(head + text)
         except (OSError, ValueError):
@@ -136,14 +138,14 @@ def serve(peer, ledger, node):
 def main():
     path, port, pidfile, sync, shared = sys.argv[1:]
     with open("/proc/self/comm", "w") as file:
-        file.write("ledger")  # pgrep -x finds it by that name, not as one more python3
+        file.write("ledger")  # so that pgrep -x finds it as "ledger" and not as python3
     server = socket.create_server(("", int(port)), backlog=256)
     ledger = Ledger(path, sync == "1", shared == "1")
     with open(pidfile, "w") as file:
         file.write(f"{os.getpid()}\n")
     node = socket.gethostname().encode()
-    # where the file system hangs, all would hang: who comes then waits to be accepted
-    slots = threading.BoundedSemaphore(SLOTS)
+    # If the file system hangs, every thread hangs. The limit makes further clients wait in the backlog.
+    slots = threading.BoundedSemaphore(MAX_CONCURRENT_REQUESTS)
 
     def work(peer):
         try:

@@ -1,11 +1,13 @@
-"""The processes of one service on this machine: signals them, and prints the letter of each one's state.
+"""Signals the processes of one service on this machine, and prints the state letter of each.
 
     python3 -S - NAME PORT [SIGNAL [SIGNAL]]
 
-They are who listens on PORT under NAME, the masters of the same name that left the port to him, and all that descends
-from these; not who has the same name and another port. The first signal goes to each before its children are looked
-for (who is stopped gets no more of them), the second to all of them afterwards. Exit status 1 if there are none.
-One program, as a shell's many would take longer than the service takes to be missed.
+The service consists of the processes called NAME that listen on PORT, their ancestors of the same name, and all
+descendants of these. A process with the same name and another port is not included. Each process gets the first signal
+before its children are listed, so a stopped process cannot fork new ones. All processes then get the second signal. The
+exit status is 1 if there are none.
+
+This is a single program because a shell pipeline would take longer than the cluster needs to notice the fault.
 """
 
 from __future__ import annotations
@@ -19,32 +21,32 @@ from collections.abc import Iterable
 _LISTENING = "0A"  # in the fourth column of /proc/net/tcp, see the kernel's Documentation/networking/proc_net_tcp.rst
 
 
-def _stats() -> dict[int, tuple[str, int, str]]:
-    """By pid: name, parent and state."""
-    found = {}
+def _process_table() -> dict[int, tuple[str, int, str]]:
+    """Return {pid: (name, parent pid, state)}."""
+    table = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):
         try:
             with open(f"/proc/{pid}/stat") as file:
                 head, _, rest = file.read().rpartition(")")
-        except OSError:  # it has just ended
+        except OSError:  # it has just exited
             continue
         fields = rest.split()
-        found[int(pid)] = head.partition("(")[2], int(fields[1]), fields[0]
-    return found
+        table[int(pid)] = head.partition("(")[2], int(fields[1]), fields[0]
+    return table
 
 
-def _sockets(port: int) -> set[str]:
-    """Those that listen on ``port``, as the links in /proc/PID/fd name them."""
-    found = set()
+def _listening_sockets(port: int) -> set[str]:
+    """Return the sockets that listen on ``port``, named like the links in /proc/PID/fd."""
+    sockets = set()
     for table in filter(os.path.exists, ("/proc/net/tcp", "/proc/net/tcp6")):
         with open(table) as file:
             lines = [line.split() for line in file]
-        found |= {f"socket:[{line[9]}]" for line in lines
+        sockets |= {f"socket:[{line[9]}]" for line in lines
                   if line[3] == _LISTENING and line[1].endswith(f":{port:04X}")}
-    return found
+    return sockets
 
 
-def _holds(pid: int, sockets: set[str]) -> bool:
+def _has_socket(pid: int, sockets: set[str]) -> bool:
     folder = f"/proc/{pid}/fd"
     try:
         return any(os.readlink(f"{folder}/{fd}") in sockets for fd in os.listdir(folder))
@@ -52,33 +54,33 @@ def _holds(pid: int, sockets: set[str]) -> bool:
         return False
 
 
-def _roots(name: str, port: int) -> set[int]:
-    known, sockets, found = _stats(), _sockets(port), set()
-    for pid in [pid for pid, (own, _, _) in known.items() if own == name and _holds(pid, sockets)]:
-        while known.get(known[pid][1], ("",))[0] == name:
-            pid = known[pid][1]
-        found.add(pid)
-    return found
+def _root_pids(name: str, port: int) -> set[int]:
+    table, sockets, roots = _process_table(), _listening_sockets(port), set()
+    for pid in [pid for pid, (process_name, _, _) in table.items() if process_name == name and _has_socket(pid, sockets)]:
+        while table.get(table[pid][1], ("",))[0] == name:
+            pid = table[pid][1]
+        roots.add(pid)
+    return roots
 
 
 def _send(signals: Iterable[signal.Signals], pids: set[int]) -> None:
-    for one in signals:
+    for signal_number in signals:
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, one)
+                os.kill(pid, signal_number)
 
 
 def main() -> int:
     signals = [signal.Signals[name] for name in sys.argv[3:]]
-    found: set[int] = set()
-    new = _roots(sys.argv[1], int(sys.argv[2]))
-    while new:
-        _send(signals[:1], new)
-        found |= new
-        new = {pid for pid, (_, parent, _) in _stats().items() if parent in found} - found
-    _send(signals[1:], found)
-    print(*(state for pid, (_, _, state) in _stats().items() if pid in found))
-    return not found
+    service_pids: set[int] = set()
+    new_pids = _root_pids(sys.argv[1], int(sys.argv[2]))
+    while new_pids:
+        _send(signals[:1], new_pids)
+        service_pids |= new_pids
+        new_pids = {pid for pid, (_, parent, _) in _process_table().items() if parent in service_pids} - service_pids
+    _send(signals[1:], service_pids)
+    print(*(state for pid, (_, _, state) in _process_table().items() if pid in service_pids))
+    return not service_pids
 
 
 sys.exit(main())

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""Runs inside of a virtual machine: does commands that come over a console line, a JSON object a line.
+"""Runs inside a simulated machine, and executes the commands that arrive over a console, one JSON object per line.
 
-In: {"id", "command", "input"}; out: {"id", "status", "out", "err"}, each when its command has ended. It says {"id": 0}
-when it begins. Needs nothing but Python.
+A request is {"id", "command", "input"}. Its reply {"id", "status", "out", "err"} is sent when the command ends. At
+start-up the program sends {"id": 0}. It needs only the standard library.
 """
 
 import base64
@@ -15,7 +15,7 @@ import threading
 import tty
 
 DEVICE = "/dev/hvc1"
-#: What root has after a login: sshd's, and Debian's /etc/login.defs.
+#: Root's environment after a login, as set by sshd and Debian's /etc/login.defs.
 ENVIRONMENT = {"HOME": "/root", "USER": "root", "LOGNAME": "root", "SHELL": "/bin/bash", "LANG": "C.UTF-8",
                "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
 
@@ -27,8 +27,8 @@ class Shell:
         self._fd = fd
         self._writing = threading.Lock()
 
-    def say(self, **answer):
-        data = (json.dumps(answer) + "\n").encode()
+    def say(self, **message):
+        data = (json.dumps(message) + "\n").encode()
         with self._writing:
             while data:
                 data = data[os.write(self._fd, data):]
@@ -38,29 +38,29 @@ class Shell:
         with os.fdopen(os.dup(self._fd), "rb") as lines:
             for line in lines:
                 try:
-                    asked = json.loads(line)
-                except ValueError:  # what a reset left half said
+                    request = json.loads(line)
+                except ValueError:  # a partial line from before a reset
                     continue
                 try:
-                    threading.Thread(target=self._do, args=(asked,), daemon=True).start()
-                except RuntimeError as error:  # no thread can be started here, so no process either
-                    self._answer(asked, 126, b"", str(error).encode())
+                    threading.Thread(target=self._do, args=(request,), daemon=True).start()
+                except RuntimeError as error:  # if no thread can be started, neither can a process
+                    self._answer(request, 126, b"", str(error).encode())
 
-    def _do(self, asked):
+    def _do(self, request):
         try:
-            done = subprocess.run(["/bin/bash", "-c", asked["command"]], input=(asked["input"] or "").encode(),
+            result = subprocess.run(["/bin/bash", "-c", request["command"]], input=(request["input"] or "").encode(),
                                   capture_output=True, env=ENVIRONMENT, cwd="/root", check=False,
-                                  start_new_session=True, preexec_fn=_defaults)
-            status, out, err = done.returncode, done.stdout, done.stderr
+                                  start_new_session=True, preexec_fn=_restore_sigpipe)
+            status, out, err = result.returncode, result.stdout, result.stderr
         except OSError as error:
             status, out, err = 126, b"", str(error).encode()
-        self._answer(asked, status if status >= 0 else 128 - status, out, err)
+        self._answer(request, status if status >= 0 else 128 - status, out, err)
 
-    def _answer(self, asked, status, out, err):
-        self.say(id=asked["id"], status=status, out=base64.b64encode(out).decode(), err=base64.b64encode(err).decode())
+    def _answer(self, request, status, out, err):
+        self.say(id=request["id"], status=status, out=base64.b64encode(out).decode(), err=base64.b64encode(err).decode())
 
 
-def _defaults():
+def _restore_sigpipe():
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
 
 
