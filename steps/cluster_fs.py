@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from fenceline.core.errors import Timeout
 from fenceline.faults.commands import ManualFencing
-from fenceline.judge.cluster_fs import STOPPING_NS, cluster_fs_losses
+from fenceline.judge.invariants.cluster_fs import LOCK_MANAGER_DELAY_NS, cluster_fs_losses
 from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event, good_reply
 from fenceline.scenario.context import ScenarioContext
@@ -65,7 +65,7 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
     name = context.node(node)
     membership_times_ns = [event.t_ns for event in context.run.log.events() if event.kind == "quorum" and event.node == name]
     now_ns = context.clock.now_ns()
-    since_ns = max(now_ns, max(membership_times_ns, default=0) + STOPPING_NS)
+    since_ns = max(now_ns, max(membership_times_ns, default=0) + LOCK_MANAGER_DELAY_NS)
     within = float(seconds) + (since_ns - now_ns) / 1e9
     try:
         event, waited = context.run.log.wait_for(written_through(service, name, since_ns), within,

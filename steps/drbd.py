@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from fenceline.faults.drbd import is_in_sync, repair_split_brain
 from fenceline.judge import build_history
-from fenceline.judge.ledger import lost_records
-from fenceline.judge.replicas import SPLIT_BRAIN
+from fenceline.judge.invariants.durability import lost_records
+from fenceline.judge.invariants.drbd_replicas import SPLIT_BRAIN
 from fenceline.model.event import Event, is_event
 from fenceline.scenario.anchors import replica_behind
 from fenceline.scenario.step_requirements import needs

@@ -187,8 +187,8 @@ STORAGE_ALLOWED = {
     "harness/fenceline/faults/reservation.py": "faults of a LUN's reservation",
     "harness/fenceline/faults/iscsi.py": "faults of the iSCSI session",
     "harness/fenceline/judge/oldlogs.py": "what faults cost in logs of before they said it themselves",
-    "harness/fenceline/judge/behind.py": "which replica of DRBD is behind",
-    "harness/fenceline/judge/replicas.py": "the promises that DRBD makes",
+    "harness/fenceline/judge/timeline/replica_states.py": "which replica of DRBD is behind",
+    "harness/fenceline/judge/invariants/drbd_replicas.py": "the promises that DRBD makes",
     "harness/fenceline/machines/virtual/kind.py": "what does not run in virtual time",
 }
 

@@ -20,12 +20,12 @@ class Calls:
     commands = frozenset({"do-it"})
 
     def __init__(self):
-        self.files, self.told, self.lines, self.left = {}, [], [], []
+        self.files, self.peer_views, self.lines, self.left = {}, [], [], []
 
     def command(self, line, words, text):
         if words[1:2] == ["?"] or words[1:2] == ["ask"]:
-            return Status.SUCCESS if any(words[-1] in told for told in self.told) else Status.FAILURE
-        self.told.append(show_unknown(" ".join([*words[1:], *(told for _, told in text)])))
+            return Status.SUCCESS if any(words[-1] in told for told in self.peer_views) else Status.FAILURE
+        self.peer_views.append(show_unknown(" ".join([*words[1:], *(told for _, told in text)])))
         self.lines.append(line)
         return Status.SUCCESS
 
@@ -143,7 +143,7 @@ OPEN = [
 @pytest.mark.parametrize(("text", "told"), KNOWN)
 def test_what_a_command_is_told(text, told):
     calls = read(text)
-    assert (calls.told, calls.left) == (told, [])
+    assert (calls.peer_views, calls.left) == (told, [])
 
 
 @pytest.mark.parametrize(("text", "left"), OPEN)
@@ -166,7 +166,7 @@ def test_a_script_that_is_cut_off_is_refused(text, words):
 
 
 def test_an_endless_script_ends():
-    assert len(read("i=0\nwhile true; do i=$((i+1)); do-it $i; done").told) == 512
+    assert len(read("i=0\nwhile true; do i=$((i+1)); do-it $i; done").peer_views) == 512
 
 
 def test_a_spoilt_script_is_read_or_refused_with_its_line():
@@ -214,4 +214,4 @@ def test_a_file_of_variables_that_is_given_along_is_read_where_the_script_reads_
 
 @pytest.mark.parametrize("label", ["[node1,node2] ", "[a] ", "    [db-1.example.com]\t"])
 def test_a_label_that_says_where_a_command_is_run_is_no_bracket_of_bash(label):
-    assert read(f"{label}yum install -y pcs\n{label}do-it x\n").told == ["x"]
+    assert read(f"{label}yum install -y pcs\n{label}do-it x\n").peer_views == ["x"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.cluster_fs import cluster_fs_losses
+from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.timeline.outages import outages
 from fenceline.judge.verdict import judge

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.instances import exclusive_ports
+from fenceline.judge.invariants.one_instance import exclusive_ports
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.judge import logs

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import build_history
-from fenceline.judge.ledger import lost_records
+from fenceline.judge.invariants.durability import lost_records
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.settled import silent_for
+from fenceline.judge.invariants.membership import status_timeout_s
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
@@ -149,8 +149,8 @@ def test_a_silent_cluster(what, build, verdict):
 
 
 def test_the_budget_is_the_longest_of_its_services():
-    assert silent_for(logs.topology(budget=17)) == 17
-    assert silent_for(load_topology("services-3")) == 30
+    assert status_timeout_s(logs.topology(budget=17)) == 17
+    assert status_timeout_s(load_topology("services-3")) == 30
     assert silent(Log(logs.topology(budget=30)).baseline().ready(2), 20, 45).end(60).check(ANSWERS).verdict is PASS
 
 

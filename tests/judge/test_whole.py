@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import build_history, judge
-from fenceline.judge.redundancy import redundancy
+from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, green, topology
@@ -93,7 +93,7 @@ def test_what_the_healing_cost_is_no_failover_time_but_must_be_in_time():
     def log(until: float, budget: float = 10.0) -> Log:
         made = Log(topology(budget=budget)).baseline().ready(0.5).good(0, 22, A)
         made.add(20, "scenario", None, "healing", faults=[])
-        return made.bad_sectors(22, until, took=0.001).good(until, 45, A).end(45)
+        return made.bad(22, until, took=0.001).good(until, 45, A).end(45)
     judgement = judge(log(24).events, topology())
     outage, = judgement.outages
     assert outage.healing and judgement.failovers == ()

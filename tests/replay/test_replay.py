@@ -73,14 +73,14 @@ def test_it_stops_at_a_time_and_at_an_event_and_the_course_is_the_same(lines):
     halt, seen = stops(lines, parse_breakpoint("2.25s"), [lambda halt: halt.until(parse_breakpoint("event 6"))])
     assert seen == [(2.25, 4), (3.0, 6)]
     assert halt.pause_count == 2 and halt.comparison.divergence == "" and halt.comparison.is_over
-    assert "the same 8 events" in halt.comparison.told
+    assert "the same 8 events" in halt.comparison.peer_views
 
 
 def test_where_it_departs_is_said(lines):
     halt, seen = stops(lines, Breakpoint(number=3), odd=0.6)
     assert seen == [(1.6, 3)]
     assert halt.comparison.divergence.startswith("event 3 departs") and '"t_ns":1500000000' in halt.comparison.divergence
-    assert halt.comparison.told == halt.comparison.divergence
+    assert halt.comparison.peer_views == halt.comparison.divergence
 
 
 def test_a_moment_that_never_comes_does_not_stop_it(lines):
@@ -130,11 +130,11 @@ class Shell:
     """A console whose machine answers after a millisecond."""
 
     def __init__(self, clock):
-        self.clock, self.line, self.deferred_jobs = clock, None, []
+        self.clock, self.line, self.asked = clock, None, []
 
     def write(self, data):
         asked = json.loads(data)
-        self.deferred_jobs.append((asked["command"], asked["input"]))
+        self.asked.append((asked["command"], asked["input"]))
         if asked["command"] != "hang":
             self.clock.calendar.after(10**6, lambda: self.line.feed(json.dumps(
                 {"id": asked["id"], "status": int(asked["command"] == "false"), "out": "aGVsbG8K", "err": ""}).encode()
@@ -177,7 +177,7 @@ def test_a_machine_is_asked_while_nobody_else_goes_on(lines, tmp_path):
     own.write_text("mine")
     halt, shell, said = prompted(lines, "exec rs-01 uname -a", "exec rs-01 false", f"get rs-01 /etc/x {tmp_path}/x",
                                  f"put rs-01 {own} /etc/y", "shell rs-01", "id", "exit", "exec rs-01 hang", "where")
-    assert shell.deferred_jobs == [("uname -a", None), ("false", None), ("cat /etc/x", None), ("cat > /etc/y", "mine"),
+    assert shell.asked == [("uname -a", None), ("false", None), ("cat /etc/x", None), ("cat > /etc/y", "mine"),
                            ("id", None), ("hang", None)]
     assert "hello\nexit status 1" in said and (tmp_path / "x").read_bytes() == b"hello\n"
     assert "the replay differs from the saved run" in said and "`hang` did not end within 30 s" in said

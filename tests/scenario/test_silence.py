@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import ClusterError, ClusterSilent
 from fenceline.judge.expectations import check
 from fenceline.judge.timeline.history import build_history
-from fenceline.judge.settled import silent_for
+from fenceline.judge.invariants.membership import status_timeout_s
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.steps.assertions import invariant_violated
@@ -44,7 +44,7 @@ def test_a_step_waits_for_as_long_as_the_cluster_may_be_silent(scene):
     begun = scene.clock.now()
     with pytest.raises(ClusterSilent):
         scene.state()
-    assert scene.clock.now() - begun == pytest.approx(silent_for(scene.cluster.topology), abs=0.5)
+    assert scene.clock.now() - begun == pytest.approx(status_timeout_s(scene.cluster.topology), abs=0.5)
     scene.cluster.stack.broken = None
     assert scene.state().seen_by == "rs-01"
 
@@ -55,7 +55,7 @@ def test_a_scenario_that_ends_so_is_not_broken_and_is_heard_out(scene):
     assert not kinds(scene, "broken")
     asked = kinds(scene, "state.unknown")
     assert len(asked) > 1 and (
-        asked[-1].t_ns - asked[0].data["asked_ns"]) / 1e9 >= silent_for(scene.cluster.topology)
+        asked[-1].t_ns - asked[0].data["asked_ns"]) / 1e9 >= status_timeout_s(scene.cluster.topology)
 
 
 def test_one_that_finds_its_voice_ends_the_hearing(scene):

@@ -8,11 +8,11 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import Causes
 from fenceline.judge.timeline.fault_records import scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
 from fenceline.judge.check_results import Tally
-from fenceline.judge.healthy import healthy_cluster_fences_nobody
+from fenceline.judge.invariants.healthy_cluster import healthy_cluster_fences_nobody
 from fenceline.judge.timeline.history import OFF, ON, History
-from fenceline.judge.orders import left_undone
+from fenceline.judge.invariants.clean_stop import ignored_commands
 from fenceline.judge.timeline.requests import requests_of, client_stalls
-from fenceline.judge.starving import not_run
+from fenceline.judge.exemptions.host_starvation import starvation_remark
 from fenceline.model.event import is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -65,12 +65,12 @@ def _is_in_fencing_loop(history: History) -> bool:
     """
     if history.ready_ns() is not None or history.first_fault_ns() is not None:
         return False
-    fencing_counts = Counter(event.node for event in history.fencing_events() if not not_run(history, event.t_ns))
+    fencing_counts = Counter(event.node for event in history.fencing_events() if not starvation_remark(history, event.t_ns))
     return any(count > 1 for count in fencing_counts.values())
 
 
 def _judge_faults(history: History, tally: Tally) -> None:
-    ignored = left_undone(history)
+    ignored = ignored_commands(history)
     for record in fault_records(history):
         if record.confirmed_ns is not None and record.unconfirmed is None:
             end_ns = scheduled_end_ns(record)

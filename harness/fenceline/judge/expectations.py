@@ -1,4 +1,4 @@
-"""What a scenario expects of the promises: one that it plants a mistake for is to break."""
+"""Expected violations: a scenario with a seeded defect must violate the invariant that it names."""
 
 from __future__ import annotations
 
@@ -12,47 +12,48 @@ from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Verdict
 
 
 def check(name: str, history: History) -> CheckResult:
-    """What the promise ``name``, or the evidence, came to, expected breaks taken into account.
+    """Check the invariant ``name`` (or "evidence"), and apply the scenario's expectations to the result.
 
     Raises:
-        KeyError: there is no such promise.
+        KeyError: If there is no such invariant.
     """
-    judged = check_evidence if name == "evidence" else INVARIANTS[name].check
-    return expected(judged(history), history)
+    run_check = check_evidence if name == "evidence" else INVARIANTS[name].check
+    return apply_expectations(run_check(history), history)
 
 
-def expected(finding: CheckResult, history: History) -> CheckResult:
-    """``finding`` as the scenario's ``expect`` events turn it: an expected break that came is PASS, one that did
-    not come is FAIL, unless it only may. What is undecided stays so, also where a step was left open and so ended the
-    scenario before the break could come; and evidence can't be expected to be missing."""
-    if finding.check == "evidence":
-        return _with_expectations(finding, history)
-    wanted = [event for event in history.events_of("expect") if event.data.get("break") == finding.check]
-    if not wanted:
-        return finding
-    if finding.verdict is Verdict.FAIL:
-        return replace(finding, verdict=Verdict.PASS, reason=f"{VIOLATED_AS_EXPECTED}: {finding.reason}")
-    if finding.verdict is Verdict.PASS and any(event.data.get("always", True) for event in wanted):
+def apply_expectations(result: CheckResult, history: History) -> CheckResult:
+    """Return ``result`` adjusted by the scenario's ``expect`` events.
+
+    An expected violation that occurred is PASS. One that did not occur is FAIL, unless it was only allowed. It is
+    UNKNOWN if an undecided step ended the scenario before the violation could occur. An UNKNOWN result stays UNKNOWN,
+    and the evidence check cannot be expected to fail.
+    """
+    if result.check == "evidence":
+        return _validate_expectations(result, history)
+    expectations = [event for event in history.events_of("expect") if event.data.get("break") == result.check]
+    if not expectations:
+        return result
+    if result.verdict is Verdict.FAIL:
+        return replace(result, verdict=Verdict.PASS, reason=f"{VIOLATED_AS_EXPECTED}: {result.reason}")
+    if result.verdict is Verdict.PASS and any(event.data.get("always", True) for event in expectations):
         for step in history.events_of("step"):
             if step.data.get("status") == "undecided":
-                return replace(finding, verdict=Verdict.UNKNOWN, at_ns=step.t_ns, evidence=(event_to_dict(step),),
-                               reason=f"expected to break, and had not when a step was left open: {finding.reason}")
-        return replace(finding, verdict=Verdict.FAIL, at_ns=wanted[0].t_ns, evidence=(event_to_dict(wanted[0]),),
-                       reason=f"expected to break and did not: {finding.reason}")
-    return finding
+                return replace(result, verdict=Verdict.UNKNOWN, at_ns=step.t_ns, evidence=(event_to_dict(step),),
+                               reason=f"a violation was expected, and had not occurred when a step was left undecided: {result.reason}")
+        return replace(result, verdict=Verdict.FAIL, at_ns=expectations[0].t_ns, evidence=(event_to_dict(expectations[0]),),
+                       reason=f"a violation was expected and did not occur: {result.reason}")
+    return result
 
 
-def _with_expectations(finding: CheckResult, history: History) -> CheckResult:
-    """A scenario that expects something which does not exist would never be disappointed: INVALID."""
+def _validate_expectations(result: CheckResult, history: History) -> CheckResult:
+    """Make the evidence INVALID if the scenario expects something that does not exist, and so could never fail."""
     tally = Tally("evidence")
     for event in history.events_of("expect"):
         if "break" in event.data and event.data["break"] not in INVARIANTS:
-            tally.add(Verdict.INVALID, event.t_ns, f"the scenario expects a break of {event.data['break']!r}; there "
-                      f"are {', '.join(one.name for one in all_invariants())}", event)
+            tally.add(Verdict.INVALID, event.t_ns, f"the scenario expects a violation of {event.data['break']!r}; the invariants are {', '.join(invariant.name for invariant in all_invariants())}", event)
         if "outage" in event.data and event.data["outage"] not in history.topology.services:
-            tally.add(Verdict.INVALID, event.t_ns, f"the scenario expects an outage of {event.data['outage']!r}; "
-                      f"there are {', '.join(history.topology.services)}", event)
-    wrong = tally.result("")
-    if wrong.verdict is Verdict.PASS or finding.verdict in (Verdict.INVALID, Verdict.BROKEN):
-        return finding
-    return wrong
+            tally.add(Verdict.INVALID, event.t_ns, f"the scenario expects an outage of {event.data['outage']!r}; the services are {', '.join(history.topology.services)}", event)
+    validation = tally.result("")
+    if validation.verdict is Verdict.PASS or result.verdict in (Verdict.INVALID, Verdict.BROKEN):
+        return result
+    return validation

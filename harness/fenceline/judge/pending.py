@@ -14,18 +14,18 @@ from operator import or_
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
-from fenceline.judge.announcements import awaited
+from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, exemption_reason, unfenceable_nodes
 from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
-from fenceline.judge.failback import staying
+from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.timeline.fault_records import FaultRecord, scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
 from fenceline.judge.timeline.history import OFF, ON, History
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.invariants.liveness import ownership_outages, outage_deadline_ns, slowdown
 from fenceline.judge.timeline.outages import outages, write_outages
-from fenceline.judge.remotes import CONNECTION_S
+from fenceline.judge.timeline.remote_nodes import CONNECTION_TIMEOUT_S
 from fenceline.judge.timeline.requests import Request, availability_requests
-from fenceline.judge.routed import still_away
+from fenceline.judge.invariants.routed_clients import pending_routed_outages
 from fenceline.judge.invariants.lost_members import unfenced_losses
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event
@@ -64,8 +64,8 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
              *_unanswered_services(history, records, impairment), *_ongoing_outages(history),
              *_moving_connections(history, records, impairment.impact), *_missing_connections(history, records, impairment.impact),
              *_overdue_fencings(history),
-             *(PendingItem(f"the return of {stay.service} to {stay.preferred}", stay.due_ns) for stay in staying(history)),
-             *(PendingItem(f"the announcement of {ip} by {node}", due_ns) for ip, node, due_ns in awaited(history))]
+             *(PendingItem(f"the return of {stay.service} to {stay.preferred}", stay.due_ns) for stay in missing_failbacks(history)),
+             *(PendingItem(f"the announcement of {ip} by {node}", due_ns) for ip, node, due_ns in pending_announcements(history))]
     return [item for item in candidates if item.due_ns > now_ns]
 
 
@@ -204,7 +204,7 @@ def _moving_connections(history: History, records: Iterable[FaultRecord], impact
         unable = impact.lost | impact.left | impact.unfit | {member for member, other in impact.unreached if other == remote}
         if unable.issuperset(history.topology.cluster_nodes) and not _was_fenced(history, remote, since_ns):
             yield PendingItem(f"the connection to {remote}, which has to move",
-                         since_ns + round(CONNECTION_S * slowdown(history) * SECOND))
+                         since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND))
 
 
 def _missing_connections(history: History, records: Iterable[FaultRecord], impact: Impact) -> Iterable[PendingItem]:
@@ -221,7 +221,7 @@ def _missing_connections(history: History, records: Iterable[FaultRecord], impac
                 and remote not in impact.lost | impact.left and history.power_at(remote, history.log_end_ns) == ON
                 and not _was_fenced(history, remote, since_ns)):
             yield PendingItem(f"the connection to {remote}, which no eligible member holds",
-                         since_ns + round(CONNECTION_S * slowdown(history) * SECOND))
+                         since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND))
 
 
 def _is_connected(state: Event, remote: str) -> bool:
@@ -296,5 +296,5 @@ def _ongoing_outages(history: History) -> Iterable[PendingItem]:
             due = outage_deadline_ns(history, outage, timeline)
             if due is not None:
                 yield PendingItem(f"{outage.service}, which does not answer", due, outage.service)
-    for service, due in still_away(history):
+    for service, due in pending_routed_outages(history):
         yield PendingItem(f"{service}, which does not answer clients behind a router", due, service)

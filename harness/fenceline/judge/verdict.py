@@ -10,14 +10,14 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.evidence import check_evidence
-from fenceline.judge.expectations import expected
+from fenceline.judge.expectations import apply_expectations
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History, build_history
-from fenceline.judge.ledger import lost_records
+from fenceline.judge.invariants.durability import lost_records
 from fenceline.judge.timeline.outages import certain_outages, outages, routed_outages
 from fenceline.judge.registry import INVARIANTS, all_invariants
-from fenceline.judge.redundancy import redundancy
+from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.requests import requests_of
 from fenceline.model.event import Event
 from fenceline.model.load import load_run_topology
@@ -42,7 +42,7 @@ def judge(events: Iterable[Event], topology: Topology) -> Judgement:
     history = build_history(events, topology)
     all_outages = outages(history)
     raw_results = [check_evidence(history), *(invariant.check(history) for invariant in all_invariants())]
-    results = [expected(result, history) for result in raw_results] + [_check_steps(history)]
+    results = [apply_expectations(result, history) for result in raw_results] + [_check_steps(history)]
     # The result must be FAIL both before and after expectations are applied. An expected violation that did not occur
     # is also FAIL, but it is no safety violation.
     violated = any(_is_safety(result) and result.verdict is final.verdict is Verdict.FAIL

@@ -10,7 +10,7 @@ from typing import Any
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
-from fenceline.judge.settled import silent_for
+from fenceline.judge.invariants.membership import status_timeout_s
 from fenceline.model.event import Event
 from fenceline.model.load import stable_name, load_with_overrides
 from fenceline.model.topology import Topology
@@ -198,7 +198,7 @@ class ScenarioContext:
             ClusterSilent: If it stays silent for longer, which is a failure of the cluster.
             ClusterError: If no node could be reached.
         """
-        limit_ns = self.clock.now_ns() + int(silent_for(self.cluster.topology) * 1e9)
+        limit_ns = self.clock.now_ns() + int(status_timeout_s(self.cluster.topology) * 1e9)
         while True:
             try:
                 return self.cluster.state(node)
@@ -216,7 +216,7 @@ class ScenarioContext:
                 return False
             return True
         with contextlib.suppress(FencelineError):  # an unreachable cluster is no evidence either way
-            self.cluster.poll(has_answered, silent_for(self.cluster.topology) + _SILENCE_MARGIN_S, "the cluster to report its state")
+            self.cluster.poll(has_answered, status_timeout_s(self.cluster.topology) + _SILENCE_MARGIN_S, "the cluster to report its state")
 
     def node(self, text: str) -> str:
         """Return the node that ``text`` refers to.

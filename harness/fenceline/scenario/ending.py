@@ -22,7 +22,7 @@ from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.timeline.outages import outages
 from fenceline.judge.registry import all_invariants
 from fenceline.judge.timeline.requests import SLOW_NS
-from fenceline.judge.reservations import shut_out
+from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.pending import PendingItem, pending_items, may_change_pending, pending_effects
 from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.judge.verdict import judge
@@ -295,7 +295,7 @@ class _Recovery:
         cluster = self.cluster
         if SCSI not in cluster.topology.fencing.devices:
             return {}
-        return {node: since_ns for node, since_ns in shut_out(cluster.log.events()).items() if cluster.is_running(node)}
+        return {node: since_ns for node, since_ns in locked_out_nodes(cluster.log.events()).items() if cluster.is_running(node)}
 
 
 def _configuration_problems(cluster: Any) -> list[str]:

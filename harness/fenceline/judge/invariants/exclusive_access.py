@@ -10,7 +10,7 @@ from fenceline.judge.exemptions.vrrp_handover import later_owner_yielded, regain
 from fenceline.judge.timeline.history import OFF, ON, PAUSED, Edge, Ended, History, Interval, Key, describe_start
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
-from fenceline.judge.reservations import usable
+from fenceline.judge.timeline.scsi_reservations import writable_pieces
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
@@ -33,7 +33,7 @@ def single_mount(history: History) -> CheckResult:
     """
     tally = Tally("single mount")
     for key, intervals in _exclusive_mounts(history):
-        for first, second in overlap_candidates(usable(history, key, intervals)):
+        for first, second in overlap_candidates(writable_pieces(history, key, intervals)):
             verdict, at_ns = check_overlap(first, second)
             if verdict is not Verdict.PASS:
                 tally.add(verdict, at_ns, f"{key[1]} {_certainty_verb(verdict)} mounted on two nodes: "
@@ -73,7 +73,7 @@ def fence_before_takeover(history: History) -> CheckResult:
     applications = ((key, intervals) for key, intervals in history.intervals_by_key("listen") if key[1] in ports)
     for key, intervals in (*_exclusive_mounts(history), *history.intervals_by_key("address"), *applications):
         last: dict[str, Interval] = {}
-        for interval in usable(history, key, intervals):
+        for interval in writable_pieces(history, key, intervals):
             for node, before in last.items():
                 if node != interval.node:
                     takeovers += 1

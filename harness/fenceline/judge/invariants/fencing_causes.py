@@ -18,7 +18,7 @@ from fenceline.judge.timeline.node_losses import member_losses
 from fenceline.judge.invariants.interruption_causes import was_frozen
 from fenceline.judge.exemptions.failure_detection import was_detected
 from fenceline.judge.registry import invariant
-from fenceline.judge.starving import not_run
+from fenceline.judge.exemptions.host_starvation import starvation_remark
 from fenceline.model.event import Event, is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -102,7 +102,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
         returned = _recovered_remark(history, causes, fencing, all_fencings)
         if (returned or not causes.is_legitimate_victim(fencing.node, fencing.requested_ns)) and not was_frozen(
                 history, fencing.node, fencing.requested_ns):
-            doubt = not_run(history, fencing.requested_ns)
+            doubt = starvation_remark(history, fencing.requested_ns)
             remark = returned or _no_cause_remark(causes, fencing.node, fencing.requested_ns)
             tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, fencing.at_ns, f"{fencing.node} was fenced at "
                       f"{history.at(fencing.at_ns)}{remark}{doubt}", *fencing.events)
@@ -110,7 +110,7 @@ def fenced_only_for_cause(history: History) -> CheckResult:
         if (event.data.get("action") in POWER_CUT_ACTIONS and event.node is not None and first_ns is not None
                 and event.t_ns >= first_ns and not causes.is_legitimate_victim(event.node, event.t_ns)
                 and not any(fencing.node == event.node and fencing.requested_ns <= event.t_ns <= fencing.at_ns for fencing in all_fencings)):
-            doubt = not_run(history, event.t_ns)
+            doubt = starvation_remark(history, event.t_ns)
             tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, event.t_ns, f"{event.data.get('from', 'somebody')} asked the fence device of {event.node} for \"{event.data['action']}\" at {history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}{doubt}", event)
     for event in history.by_kind.get("power.off", ()):
         if (is_self_shutdown(event) and event.node in history.topology.service_nodes and first_ns is not None

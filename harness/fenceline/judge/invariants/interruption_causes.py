@@ -10,14 +10,14 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.expected_outages import expected_outages, is_expected
 from fenceline.judge.timeline.resource_actions import action_begin_event
 from fenceline.judge.exemptions.causes import Cause, Causes, Split
-from fenceline.judge.cluster_fs import cluster_fs_losses
+from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
 from fenceline.judge.exemptions.survivability import coupled_services, has_quorum, affects_service, required_services, exemption_reason
 from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import Ended, History, resource_key
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.registry import invariant
-from fenceline.judge.starving import not_run
+from fenceline.judge.exemptions.host_starvation import starvation_remark
 from fenceline.judge.timeline.ownership import Interruption, LostBy, interruptions, ownership_keys, interruptions_per_node
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
@@ -65,7 +65,7 @@ def moved_only_for_cause(history: History) -> CheckResult:
                 count += 1
                 objection = _objection(history, causes, timeline, used, interruption)
                 if objection is not None and not was_frozen(history, interruption.old_owner, interruption.begin_ns, interruption.service):
-                    doubt = not_run(history, interruption.begin_ns)
+                    doubt = starvation_remark(history, interruption.begin_ns)
                     tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, interruption.begin_ns,
                               f"{_describe(history, interruption)} {objection}{doubt}", *interruption.events)
     notes.append(f"{count} interruptions, each with a cause of its own" if count else "nothing was interrupted")

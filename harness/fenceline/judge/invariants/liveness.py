@@ -21,7 +21,7 @@ from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline, impairments_during
 from fenceline.judge.timeline.node_losses import fencing_outcome
 from fenceline.judge.timeline.outages import exceeds_client_outages, outages, write_outages
-from fenceline.judge.partly import judge_partly
+from fenceline.judge.invariants.partial_outages import judge_partial_outages
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.requests import LONG_GAP_NS, availability_requests
 from fenceline.judge.timeline.ownership import first_owned_ns, interruptions, ownership_keys, was_interrupted
@@ -73,7 +73,7 @@ def liveness(history: History) -> CheckResult:
         if service.active == "all" and name not in expected:
             judge_each_node(history, tally, name, causes, slowdown(history))
         if name not in expected:
-            judge_partly(history, tally, name, timeline, slowdown(history))
+            judge_partial_outages(history, tally, name, timeline, slowdown(history))
         _judge_final_state(history, tally, name)
         longest = max((outage.seconds for outage in required), default=None)
         if longest is None:

@@ -27,7 +27,7 @@ from fenceline.judge.timeline.node_losses import (
     was_member,
 )
 from fenceline.judge.registry import invariant
-from fenceline.judge.remotes import CONNECTION_S
+from fenceline.judge.timeline.remote_nodes import CONNECTION_TIMEOUT_S
 from fenceline.model.impact import Impact
 from fenceline.model.fencing import SBD
 from fenceline.model.topology import Topology
@@ -133,7 +133,7 @@ def _allowed_ns(history: History, loss: Loss, begin_ns: int, all_losses: Iterabl
     slower_s = max(impact.slower_s + sum(seconds for node, seconds in impact.fencing_slower if node in missed)
                    for impact in impacts)
     if loss.lost not in history.topology.cluster_nodes:
-        slower_s += CONNECTION_S
+        slower_s += CONNECTION_TIMEOUT_S
     return round((len(missed) * fencing_within_s(history.topology) + slower_s) * slowdown(history) * SECOND)
 
 

@@ -14,7 +14,7 @@ from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.failure_detection import without_undetected_pauses
 from fenceline.judge.oldlogs import old_cost, once_unsaid
-from fenceline.judge.remotes import spared
+from fenceline.judge.timeline.remote_nodes import without_connected_remotes
 from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import sbd_disks_lost
 from fenceline.model.event import Event, is_fencing
@@ -126,7 +126,7 @@ def _with_end(history: History, record: FaultRecord) -> FaultRecord:
     ended_ns = _find_end_ns(history, record)
     tolerated_ns = float(record.begin.data.get("borne_s", 0.0)) * SECOND
     is_tolerated = (ended_ns or history.log_end_ns) - record.begin.t_ns < tolerated_ns
-    impact = Impact() if is_tolerated else spared(history, record.impact, record.begin.t_ns, ended_ns or history.log_end_ns)
+    impact = Impact() if is_tolerated else without_connected_remotes(history, record.impact, record.begin.t_ns, ended_ns or history.log_end_ns)
     impact = without_undetected_pauses(history, impact, record.begin.t_ns, record.injected_ns, ended_ns)
     return replace(record, ended_ns=ended_ns, cost=_with_fencing_delay(history, impact, record.begin.t_ns, ended_ns))
 

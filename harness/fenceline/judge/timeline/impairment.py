@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from itertools import islice, takewhile
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.behind import Replicas
+from fenceline.judge.timeline.replica_states import ReplicaStates
 from fenceline.judge.exemptions.survivability import partition_victims, legitimate_victims
 from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
@@ -66,7 +66,7 @@ class _ImpairmentTracker:
     confirmed_off: set[str] = field(default_factory=set)  # those of ``off`` that the cluster knows to be fenced
     # the members seen by each node whose stack a fault restarted
     restarting: dict[str, frozenset[str]] = field(default_factory=dict)
-    replicas: Replicas = field(default_factory=Replicas)
+    replicas: ReplicaStates = field(default_factory=ReplicaStates)
 
     def apply(self, event: Event) -> bool:
         """Apply ``event``, and return whether it may have changed the impairment."""
@@ -91,7 +91,7 @@ class _ImpairmentTracker:
         elif event.kind == "quorum":
             return self._apply_quorum(event)
         else:
-            return self.replicas.take(event, self.topology)
+            return self.replicas.apply(event, self.topology)
         return True
 
     def _apply_quorum(self, event: Event) -> bool:
@@ -178,7 +178,7 @@ class _ImpairmentTracker:
         for node in sorted(self.down_for_cause | set(self.paused)):
             impact |= common_impacts.machine_lost(self.topology, node)
             damage_only |= common_impacts.machine_lost(self.topology, node)
-        consequences = self.replicas.unfit(self.topology, impact, at_ns) | Impact(left=self._waiting_for_all(impact))
+        consequences = self.replicas.ineligibility(self.topology, impact, at_ns) | Impact(left=self._waiting_for_all(impact))
         impact, damage_only = impact | consequences, damage_only | consequences
         split, victims = partition_victims(self.topology, impact), legitimate_victims(self.topology, impact)
         self._remember_former_victims(self.current.victims - victims, at_ns)

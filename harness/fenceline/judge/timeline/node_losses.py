@@ -11,7 +11,7 @@ from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS, POWER_
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import OFF, History
 from fenceline.judge.timeline.impairment import impairment_timeline, impairment_spans
-from fenceline.judge.remotes import is_fenced_and_not_back
+from fenceline.judge.timeline.remote_nodes import is_fenced_and_not_back
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 

@@ -1,4 +1,4 @@
-"""For how long the cluster had no full standby: another loss in that time would have cost the service."""
+"""How long the cluster ran without full redundancy, so that another failure could have taken the service down."""
 
 from __future__ import annotations
 
@@ -14,25 +14,27 @@ _POWER = ("power.on", "power.off", "power.paused", "power.resumed")
 
 
 def redundancy(history: History) -> dict[str, Any] | None:
-    """{lost_s, restored_s, seconds, plus_minus, after_heal_s} of the longest time without: from the first sign of a
-    loss (a machine that stopped, a member that was missed, a replica that fell behind, a fault that makes a node unfit)
-    to the moment at which all members saw each other again, with every replica up to date.
+    """Return the longest time without full redundancy, or None if it was never lost.
 
-    All in s, the first two from the log's start. ``after_heal_s`` is what of it came after the last fault was healed.
-    ``restored_s`` is None where the log ends before. None where nothing was lost.
+    The time starts at the first sign of a loss: a stopped machine, a missing member, a replica that fell behind, or a
+    fault that makes a node ineligible. It ends when all members see each other and all replicas are up to date.
+
+    Returns:
+        ``lost_s`` and ``restored_s`` in seconds from the start of the log (``restored_s`` is None if the log ends
+        first), ``seconds`` with its error bound ``plus_minus``, and ``after_heal_s``, the part after the last healing.
     """
     ready_ns = history.ready_ns()
     if ready_ns is None:
         return None
-    state = _Standby(history)
+    tracker = _RedundancyTracker(history)
     spans: list[tuple[Event, Event | None]] = []
     begun: Event | None = None
     for event in history.between(ready_ns + 1, history.end_ns):
-        if not state.take(event):
+        if not tracker.apply(event):
             continue
-        if begun is None and not state.is_full():
+        if begun is None and not tracker.is_full():
             begun = event
-        elif begun is not None and state.is_full():
+        elif begun is not None and tracker.is_full():
             spans.append((begun, event))
             begun = None
     if begun is not None:
@@ -50,62 +52,62 @@ def redundancy(history: History) -> dict[str, Any] | None:
             "after_heal_s": None if healed_ns is None else (end_ns - healed_ns) / SECOND}
 
 
-class _Standby:
-    """Who is there while the log is read, from the moment on at which the cluster was said to be ready: all were."""
+class _RedundancyTracker:
+    """Tracks what is missing while the log is read, starting from the ready cluster, in which nothing is."""
 
     def __init__(self, history: History) -> None:
         topology = self._topology = history.topology
         self._members = frozenset(topology.cluster_nodes)
         self._nodes = frozenset(topology.service_nodes)
-        # VRRP knows no members: each director sees only itself
+        # VRRP has no membership: each director sees only itself.
         self._sees_all = not topology.stack.moves_addresses_only
         self._records = {record.id: record for record in fault_records(history)}
-        self._away: set[str] = set()     # off, paused, or on again and not yet heard
-        self._alone: set[str] = set()    # members that miss another one, or quorum
+        self._down: set[str] = set()  # off, paused, or on again and not yet heard
+        self._alone: set[str] = set()  # members that lack another member or quorum
         self._behind: set[tuple[str, str, str]] = set()
-        self._unfit: set[str] = set()    # faults in force that make a node unfit, or cut it off
+        self._degrading_faults: set[str] = set()  # active faults that make a node ineligible or cut it off
 
     def is_full(self) -> bool:
-        """Whether nothing is missing."""
-        return not (self._away or self._alone or self._behind or self._unfit)
+        """Return whether nothing is missing."""
+        return not (self._down or self._alone or self._behind or self._degrading_faults)
 
-    def take(self, event: Event) -> bool:
-        """Whether ``event`` may have changed the picture."""
+    def apply(self, event: Event) -> bool:
+        """Apply ``event``, and return whether it may have changed the redundancy."""
         kind, node = event.kind, event.node
         if kind in ("fault.injected", "fault.healed"):
-            return self._take_fault(event)
+            return self._apply_fault(event)
         if node not in self._nodes:
             return False
         if kind in _POWER:
-            # one that is switched on is away until it is a member
+            # A node that is powered on counts as down until it is a member.
             if kind in ("power.off", "power.paused"):
-                self._away.add(node)
+                self._down.add(node)
             elif kind == "power.resumed":
-                self._away.discard(node)
+                self._down.discard(node)
             if kind == "power.off":
                 self._alone.discard(node)
-                self._behind = {one for one in self._behind if one[0] != node}
+                self._behind = {replica for replica in self._behind if replica[0] != node}
         elif kind == "quorum":
-            whole = event.data["quorate"] and (not self._sees_all or self._members <= set(event.data["members"]))
-            (self._alone.discard if whole else self._alone.add)(node)
-            if whole:
-                self._away.discard(node)
+            is_complete = event.data["quorate"] and (not self._sees_all or self._members <= set(event.data["members"]))
+            (self._alone.discard if is_complete else self._alone.add)(node)
+            if is_complete:
+                self._down.discard(node)
         elif kind == "agent.start" and node not in self._members:
-            self._away.discard(node)  # a remote node has no quorum of its own
+            self._down.discard(node)  # a remote node has no quorum of its own
         elif kind in ("drbd.disk", "drbd.connection"):
-            well = event.data.get("disk") == "UpToDate" or event.data.get("connection") == "Connected"
+            is_synced = event.data.get("disk") == "UpToDate" or event.data.get("connection") == "Connected"
             key = (node, str(event.data["resource"]), kind)
-            (self._behind.discard if well else self._behind.add)(key)
+            (self._behind.discard if is_synced else self._behind.add)(key)
         else:
             return False
         return True
 
-    def _take_fault(self, event: Event) -> bool:
+    def _apply_fault(self, event: Event) -> bool:
         record = self._records.get(str(event.data.get("id")))
         if record is None:
             return False
-        cost = record.impact
-        if not (cost.lost | cost.left | cost.unfit | partition_victims(self._topology, cost)) & self._nodes:
+        impact = record.impact
+        if not (impact.lost | impact.left | impact.unfit | partition_victims(self._topology, impact)) & self._nodes:
             return False
-        (self._unfit.add if event.kind == "fault.injected" else self._unfit.discard)(record.id)
+        (self._degrading_faults.add if event.kind == "fault.injected" else self._degrading_faults.discard)(record.id)
         return True

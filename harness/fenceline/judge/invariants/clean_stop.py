@@ -1,0 +1,42 @@
+"""Invariant: the cluster stack stops cleanly when told to. A rolling upgrade depends on that."""
+
+from __future__ import annotations
+
+from fenceline.core.clock import SECOND
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.check_results import Tally
+from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.host_load import judge_overrun
+from fenceline.judge.registry import invariant
+from fenceline.model.impact import Impact
+from fenceline.model.verdict import CheckResult
+
+
+@invariant("stops when told", order=215,
+         violated_when="An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no other fault was active and the member had not been fenced.")
+def stops_when_told(history: History) -> CheckResult:
+    """Check that a healthy cluster stops when told to. A member on which a resource cannot stop must be fenced.
+
+    The cluster is exempt if another fault was active or had just ended. So is a cluster with its own configuration,
+    whose resource agents may have longer timeouts.
+    """
+    tally = Tally("stops when told", manual_change_spans(history))
+    for record in ignored_commands(history):
+        begin_ns, end_ns = record.begin.t_ns, record.given_up_ns or history.log_end_ns
+        seconds = (end_ns - begin_ns) / SECOND
+        # A healthy cluster needs at most half of that time.
+        verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, seconds / 2)
+        tally.add(verdict, begin_ns, f"{record.title}: requested at {history.at(begin_ns)}, the cluster had not done it {seconds:.1f} s later ({record.unconfirmed}){doubt}", record.begin)
+    return tally.result("the cluster carried out every command")
+
+
+def ignored_commands(history: History) -> list[FaultRecord]:
+    """Return the faults that were administrative commands which the cluster failed to carry out without a reason."""
+    given_up = [record for record in fault_records(history) if record.given_up_ns is not None]
+    if not given_up or history.topology.stack.runs_own_configuration:
+        return []
+    others = [cause for cause in Causes(history).faults if cause.impact != Impact()]
+    return [record for record in given_up if not any(
+        cause.record.id != record.id and cause.begin_ns <= record.given_up_ns and cause.until_ns >= record.begin.t_ns
+        for cause in others)]
