@@ -48,14 +48,14 @@ def test_what_a_cluster_hides_is_found_and_nothing_else_and_what_it_says_is_kept
         assert [word for word in expected["refused"] if word not in text] == []
         return
     made = project(FIELD / name)
-    told = [list(one.locations) for one in made.findings if not one.is_note]
+    told = [list(one.locations) for one in made.diagnostics if not one.is_note]
     assert len(told) == len(expected["findings"]), told
     for places in expected["findings"]:
         assert any(set(places) <= set(one) for one in told), (places, told)
     for path, value in expected.get("topology", {}).items():
         assert at(made.topology, path) == value, path
     for place, kind, words in expected.get("says", ()):
-        assert any(where == place and words in text for where, text in made.fates.all(kind)), (place, words)
+        assert any(where == place and words in text for where, text in made.dispositions.all(kind)), (place, words)
     for path, parts in expected.get("made", {}).items():
         assert [part for part in parts if part not in made.files[path][0]] == []
 
@@ -67,12 +67,12 @@ EVERY = [path for path in (*sorted(CASES.iterdir()), *sorted(FIELD.iterdir()))
 @pytest.mark.parametrize("folder", EVERY, ids=lambda path: path.name)
 def test_every_line_can_be_looked_up_and_no_password_is_in_what_is_made(folder):
     made = project(folder)
-    for one in made.original.files:
+    for one in made.config.files:
         lines = [number for number, text in enumerate(one.source.text.splitlines(), 1) if text.strip()]
-        assert [number for number, *_ in made.fates.lines(one)] == lines
+        assert [number for number, *_ in made.dispositions.lines(one)] == lines
     page = made.files["adoption.md"][0]
-    assert all(f"### {one.name}" in page for one in made.original.files)
-    assert all(text in page for _, text in made.fates.all("left out") if "..." not in text)
+    assert all(f"### {one.name}" in page for one in made.config.files)
+    assert all(text in page for _, text in made.dispositions.all("left out") if "..." not in text)
     originals = [(path, text) for path, (text, _) in made.files.items() if path.startswith("config/")]
     hidden = {value for value in Secrets(originals).values if len(value) > 7}
     assert {(path, word) for path, (text, _) in made.files.items() if not path.startswith("config/")
@@ -87,7 +87,7 @@ OLD_STACKS = ("heartbeat", "keepalived", "rhcs", "hb-", "ka-", "cman-")
                          ids=lambda path: path.name)
 def test_pacemaker_itself_has_nothing_against_the_cib_that_is_run(folder):
     made = project(folder)
-    told = verification_errors(TOOLS, Source("x", ""), made.original.cib.original, made.files["adopted/cib.xml"][0],
+    told = verification_errors(TOOLS, Source("x", ""), made.config.cib.as_written, made.files["adopted/cib.xml"][0],
                     made.files.get("adopted/corosync.conf", ("", 0))[0])
     allowed = ("STONITH", "stonith", "fencing", "CLOUD")
     assert [words for _, words in told if not any(word in words for word in allowed)] == []

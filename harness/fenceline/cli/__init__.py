@@ -46,6 +46,7 @@ def make_parser() -> argparse.ArgumentParser:
     chaos.add_fleet(commands)
     host.add_reap(commands)
     runs.add_topology(commands)
+    adopt.add_lint(commands)
     adopt.add_import(commands)
     adopt.add_accept(commands)
     return parser

@@ -1,8 +1,32 @@
-"""Arguments of the commands for existing clusters: import, adopt and accept."""
+"""Arguments of the commands for existing clusters: lint, import, adopt and accept."""
 
 from __future__ import annotations
 
 from fenceline.cli.arguments.base import Commands, lazy, positive
+
+
+def add_lint(commands: Commands) -> None:
+    lint = commands.add(
+        "lint",
+        lazy("lint", "lint"),
+        "check a cluster's configuration files for mistakes, without starting any machine",
+        "Give the files of one cluster, folders of them, or an archive, as for `fenceline adopt`. If the files are not\n"
+        "a complete cluster, the rules check what is there and a warning goes to stderr. Secrets are masked.\n"
+        "`python -m fenceline.config.lint.reference` lists all rules.\n"
+        "exit status: 0 no errors (there may be notes); 1 errors; 2 wrong usage, or the files cannot be read.",
+        answers=True,
+    )
+    lint.add_argument("files", nargs="+", metavar="FILE", help="configuration files, folders or archives")
+    lint.add_argument(
+        "--format", choices=("text", "json", "sarif"), default="text", help="the output format (default: text)"
+    )
+    lint.add_argument(
+        "--ignore",
+        metavar="RULE",
+        action="append",
+        default=[],
+        help="skip the rule with this id; may be repeated, or be a comma-separated list",
+    )
 
 
 def add_import(commands: Commands) -> None:

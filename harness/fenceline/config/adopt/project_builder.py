@@ -13,9 +13,10 @@ import yaml
 
 from fenceline.config.adopt.adopted_project import CONFIG_FOLDER, Project
 from fenceline.config.source.allow_lists import check_names
-from fenceline.config.source.failover_budget import Budget, failover_budget
+from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, Budget, failover_budget
 from fenceline.config.adopt.cib_writer import CibWriter
-from fenceline.config.adopt.cman import on_pacemaker
+from fenceline.config.convert.cluster_conf_cib import untranslated_attributes
+from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
 from fenceline.config.adopt.corosync_writer import corosync_text
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.acceptance_feature import feature_text, diagnostics_by_scenario
@@ -31,14 +32,13 @@ from fenceline.config.adopt.conversion import converted_topology
 from fenceline.config.convert.validation import validate_topology
 from fenceline.config.convert.file_kinds import tool_that_printed
 from fenceline.config.convert.inputs.secret_search import without_secrets
-from fenceline.config.lint.tickets import booth_files
+from fenceline.config.lint.booth.tickets import booth_files
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, one_line, with_throwaway_keys
 from fenceline.model.topology import Topology
 
 #: The folders on a member in which an input file may be installed.
 _ALLOWED_FOLDERS = ("/etc/", "/usr/local/", "/usr/lib/ocf/", "/opt/", "/srv/", "/var/lib/")
-_DEFAULT_BUDGET_S = 60.0  # For the lint rules, if the input defines no services.
 _PYTEST_INI = """\
 [pytest]
 testpaths = features
@@ -90,7 +90,7 @@ def _adopt(files: list[InputFile], name: str | None, explicit_budget: str | None
     try:
         config = read_source_config(files, tools)
     except MembershipOnlyError as error:
-        raise _with_diagnostics(error, run_rules(error.config, _DEFAULT_BUDGET_S)) from error
+        raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S)) from error
     budget = failover_budget(config, explicit_budget)
     diagnostics = [replace(diagnostic, message=one_line(diagnostic.message)) for diagnostic in run_rules(config, budget.total)]
     try:
@@ -108,37 +108,47 @@ def _with_diagnostics(error: FencelineError, diagnostics: list[Diagnostic]) -> F
 
 def _build_project(config: SourceConfig, name: str | None, budget: Budget, diagnostics: list[Diagnostic],
              forced_stubs: frozenset[str], tools: Tools | None) -> Project:
-    fates = Dispositions()
+    dispositions = Dispositions()
     for file_name, reason in config.skipped_files:
-        fates.say(file_name, "left out", reason)
+        dispositions.record(file_name, "left out", reason)
     for text in config.unread:
         location, _, message = text.partition(": ")
-        fates.say(location, "left out", message)
+        dispositions.record(location, "left out", message)
     for location, message in config.outdated:
-        fates.say(location, "kept", f"{message}: read as an older release read it")
+        dispositions.record(location, "kept", f"{message}: read as an older release read it")
     topology_name = name or _cluster_name(config)
-    runnable = on_pacemaker(config, fates) if config.cluster_conf is not None else config
+    runnable = _translate_cluster_conf(config, dispositions) if config.cluster_conf is not None else config
     if runnable.cib is None:
-        raw, generated, questions = converted_topology(config, topology_name, budget, fates), {}, []
+        raw, generated, questions = converted_topology(config, topology_name, budget, dispositions), {}, []
         topology = validate_topology(raw, config.files[0].name)
     else:
-        raw, generated, questions, topology = _adopt_cib(runnable, topology_name, budget, fates, forced_stubs,
+        raw, generated, questions, topology = _adopt_cib(runnable, topology_name, budget, dispositions, forced_stubs,
                                                       _suspect_resources(runnable, diagnostics))
-    _add_service_files(runnable, fates, generated)
-    project = Project(config, topology, budget, diagnostics, fates, questions)
-    project.refused = list(config.tool_warnings)
+    _add_service_files(runnable, dispositions, generated)
+    project = Project(config, topology, budget, diagnostics, dispositions, questions)
+    project.tool_messages = list(config.tool_warnings)
     if tools is not None and config.cib is not None:
         try:
-            project.refused += verification_errors(tools, config.cib.source, config.cib.as_written, generated["adopted/cib.xml"][0],
+            project.tool_messages += verification_errors(tools, config.cib.source, config.cib.as_written, generated["adopted/cib.xml"][0],
                                        generated.get("adopted/corosync.conf", ("", 0))[0])
         except ToolsError as error:
-            project.refused += [(config.cib.source.name, f"crm_verify could not be run: {error}")]
+            project.tool_messages += [(config.cib.source.name, f"crm_verify could not be run: {error}")]
     project.files = generated | {
         f"topologies/{topology.name}.yaml": (_topology_header(budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
         "features/acceptance.feature": (feature_text(topology, budget, diagnostics), 0o644),
         "adoption.md": (mask(telling(project)), 0o644), "adoption.json": (_adoption_json(project), 0o644),
         "pytest.ini": (_PYTEST_INI, 0o644), ".gitignore": (_GITIGNORE, 0o644)}
     return project
+
+
+def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) -> SourceConfig:
+    """Return ``config`` with the CIB for its cluster.conf, and record what the translation drops."""
+    source, root = config.cluster_conf
+    dispositions.record(source.name, "translated", "Pacemaker replaces cman and rgmanager, with the same failover domains, "
+                                         "recovery, votes, fence devices and start order")
+    for element, pairs in untranslated_attributes(root):
+        dispositions.record(source.at(element.line), "left out", f"<{element.tag}> {', '.join(pairs)}")
+    return with_cluster_conf_cib(config)
 
 
 def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> frozenset[str]:
@@ -151,16 +161,16 @@ def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> f
 def _adoption_json(project: Project) -> str:
     """Return the text of adoption.json, from which the acceptance report is built."""
     def as_json(diagnostic: Diagnostic) -> dict[str, Any]:
-        return diagnostic.to_json() | {"lines": [_line_text(project.original, location) for location in diagnostic.locations]}
-    fates = {kind: [[location, text] for location, text in project.fates.all(kind)]
+        return diagnostic.to_json() | {"lines": [_line_text(project.config, location) for location in diagnostic.locations]}
+    dispositions = {kind: [[location, text] for location, text in project.dispositions.all(kind)]
              for kind in ("kept", "translated", "stood in", "left out")}
     return json.dumps(_masked({
-        "topology": project.topology.name, "files": [file.name for file in project.original.files],
+        "topology": project.topology.name, "files": [file.name for file in project.config.files],
         "budget": project.budget.total, "budget_shown": project.budget.explanation(),
-        "findings": [as_json(diagnostic) for diagnostic in project.findings],
+        "findings": [as_json(diagnostic) for diagnostic in project.diagnostics],
         "shows": {title: [as_json(diagnostic) for diagnostic in demonstrated] for title, demonstrated in diagnostics_by_scenario(
-            project.topology, project.budget, project.findings).items()},
-        "fates": fates, "questions": [list(question) for question in project.questions]}), indent=1) + "\n"
+            project.topology, project.budget, project.diagnostics).items()},
+        "fates": dispositions, "questions": [list(question) for question in project.questions]}), indent=1) + "\n"
 
 
 def _masked(data: Any) -> Any:
@@ -198,7 +208,7 @@ def _cluster_name(config: SourceConfig) -> str:
     return "adopted"
 
 
-def _adopt_cib(config: SourceConfig, name: str, budget: Budget, fates: Dispositions, forced_stubs: frozenset[str],
+def _adopt_cib(config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions, forced_stubs: frozenset[str],
               suspects: frozenset[str]) -> tuple[dict[str, Any], dict[str, tuple[str, int]],
                                                list[tuple[str, str, str]], Topology]:
     check_names(config.cib.source, config.cib.as_written)
@@ -207,26 +217,26 @@ def _adopt_cib(config: SourceConfig, name: str, budget: Budget, fates: Dispositi
     if forced_stubs - known:
         raise FencelineError(f"--stand-in {', '.join(sorted(forced_stubs - known))}: no such resource; there are "
                              f"{', '.join(sorted(known))}")
-    shape = CibTopology(config, name, budget, fates, forced_stubs, suspects)
-    topology = validate_topology(shape.raw, config.cib.source.name)
-    writer = CibWriter(shape, fates)
+    cib_topology = CibTopology(config, name, budget, dispositions, forced_stubs, suspects)
+    topology = validate_topology(cib_topology.raw, config.cib.source.name)
+    writer = CibWriter(cib_topology, dispositions)
     generated = {"adopted/cib.xml": (writer.text, 0o600)}
     if config.corosync is not None:
-        generated["adopted/corosync.conf"] = (corosync_text(config.corosync, shape.layout, topology, fates), 0o644)
+        generated["adopted/corosync.conf"] = (corosync_text(config.corosync, cib_topology.layout, topology, dispositions), 0o644)
     else:
-        fates.say(config.cib.source.name, "kept", "unchanged; timing, votes and links come from a generated corosync.conf")
-        shape.questions.append((config.cib.source.name, "Which token timeout, votes and links does corosync.conf set?",
+        dispositions.record(config.cib.source.name, "kept", "unchanged; timing, votes and links come from a generated corosync.conf")
+        cib_topology.questions.append((config.cib.source.name, "Which token timeout, votes and links does corosync.conf set?",
                                 f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link; add corosync.conf to the input"))
     if config.members_inferred_from:
-        shape.questions.append((config.cib.source.name, "Which nodes are the members? No file lists them.",
+        cib_topology.questions.append((config.cib.source.name, "Which nodes are the members? No file lists them.",
                                 f"{', '.join(config.members)}, inferred from {config.members_inferred_from}"))
     for path, content in writer.files.items():
         generated[f"adopted/files{path}"] = content
-    setup = [*writer.setup, *_pages_setup(shape.volumes.pages), *_web_server_setup(config),
-             *_locks_setup(config, topology), *_tickets_setup(config, fates)]
+    setup = [*writer.setup, *_pages_setup(cib_topology.volumes.pages), *_web_server_setup(config),
+             *_locks_setup(config, topology), *_tickets_setup(config, dispositions)]
     if setup:
         generated["adopted/setup.sh"] = ("#!/bin/sh\n" + "\n".join(setup) + "\n", 0o755)
-    return shape.raw, generated, shape.questions, topology
+    return cib_topology.raw, generated, cib_topology.questions, topology
 
 
 def _web_server_setup(config: SourceConfig) -> list[str]:
@@ -271,45 +281,45 @@ def _pages_setup(pages: dict[str, dict[str, str]]) -> list[str]:
     return lines
 
 
-def _tickets_setup(config: SourceConfig, fates: Dispositions) -> list[str]:
+def _tickets_setup(config: SourceConfig, dispositions: Dispositions) -> list[str]:
     """Return shell commands that grant all tickets to this site, which is the only one."""
     lines = []
     for constraint in config.cib.constraints("rsc_ticket"):
         name = constraint.get("ticket")
-        fates.say(config.cib.at(constraint), "kept", f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site and no booth")
+        dispositions.record(config.cib.at(constraint), "kept", f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site and no booth")
         command = f"crm_ticket --ticket {shlex.quote(name)} --grant --force"
         lines.append(f"(until {command}; do sleep 1; done) </dev/null >/dev/null 2>&1 &")
     return list(dict.fromkeys(lines))
 
 
-def _add_service_files(config: SourceConfig, fates: Dispositions, generated: dict[str, tuple[str, int]]) -> None:
+def _add_service_files(config: SourceConfig, dispositions: Dispositions, generated: dict[str, tuple[str, int]]) -> None:
     """Add the services' own files to ``generated``. Every member gets each at the path in its first lines."""
     texts = with_throwaway_keys({file.name: file.source.text for file in config.files if file.kind == SERVICE_FILE})
     for file in config.files:
         if file.kind in (SBD_DUMP, SBD_SETTINGS):
-            fates.say(file.name, "translated", "converted to fencing.sbd in the topology, which sets the disk headers")
+            dispositions.record(file.name, "translated", "converted to fencing.sbd in the topology, which sets the disk headers")
         if file.kind != SERVICE_FILE:
             continue
         path = file.path_on_node or _referenced_path(config, file)
         if any(file.name == booth.name for booth, _, _ in booth_files(config)):
-            fates.say(file.name, "left out", "booth is not run: there is only one site, and it has all tickets")
+            dispositions.record(file.name, "left out", "booth is not run: there is only one site, and it has all tickets")
             continue
         if config.cib is None:
-            fates.say(file.name, "left out", "a service's file: with this cluster software, Fenceline configures the services itself")
+            dispositions.record(file.name, "left out", "a service's file: with this cluster software, Fenceline configures the services itself")
         elif path is None and (tool := tool_that_printed(file.source.text)):
-            fates.say(file.name, "left out", f"the output of {tool} is not a configuration")
+            dispositions.record(file.name, "left out", f"the output of {tool} is not a configuration")
         elif path is None:
-            fates.say(file.name, "left out", "its path on a node is unknown: add a first line that is a comment with the path")
+            dispositions.record(file.name, "left out", "its path on a node is unknown: add a first line that is a comment with the path")
         elif not path.startswith(_ALLOWED_FOLDERS) or not is_guest_path(path) or path.endswith("/"):
-            fates.say(file.name, "left out", f"{path}: a service's file may not be installed there")
+            dispositions.record(file.name, "left out", f"{path}: a service's file may not be installed there")
         elif is_executed_on_host(path):
-            fates.say(file.name, "left out", f"{path}: pytest or git would act on a file of this name on the host")
+            dispositions.record(file.name, "left out", f"{path}: pytest or git would act on a file of this name on the host")
         elif f"adopted/files{path}" in generated:
-            fates.say(file.name, "stood in", f"{path} is replaced by a stub")
+            dispositions.record(file.name, "stood in", f"{path} is replaced by a stub")
         else:
             mode = 0o755 if file.source.text.startswith("#!") else 0o644
             generated[f"adopted/files{path}"] = (texts[file.name], mode)
-            fates.say(file.name, "kept", f"{path} on every member")
+            dispositions.record(file.name, "kept", f"{path} on every member")
 
 
 def _referenced_path(config: SourceConfig, file: InputFile) -> str | None:

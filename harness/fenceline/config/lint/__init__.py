@@ -1,1 +1,5 @@
-"""The rules, a module a subject; see ``fenceline.config.lint.diagnostic``."""
+"""The configuration linter.
+
+Each sub-package has the rules for one product. The modules at this level are the framework (start with ``diagnostic``)
+and helpers that several products share.
+"""

@@ -1,48 +1,29 @@
-"""What can be seen in the text before any machine starts: rules, each one function from a cluster to its findings.
+"""The lint framework: diagnostics, the ``@rule`` decorator, and the function that runs all rules.
 
-A rule is registered under its name by ``@rule`` (entry points of the group ``fenceline.findings``)::
+A rule is a generator that takes the source configuration and the failover budget in seconds. The first line of its
+docstring summarises the problem, and becomes its entry in the rule reference::
 
-    @rule("fencing-off", "Pacemaker Explained, Fencing: stonith-enabled", "power of the active node is cut")
-    def fencing_off(original, budget):
-        yield at("cib.xml:7", text="stonith-enabled is false: a lost node's services are never taken over safely")
+    @cib_rule("fencing-off", "Pacemaker Explained, Fencing: stonith-enabled", SHOWN_BY_PARTITION)
+    def check_fencing_enabled(config, budget):
+        '''Fencing is disabled.'''
+        if not config.cib.is_on("stonith-enabled", True):
+            yield diagnostic_at("cib.xml:7", message="stonith-enabled is false")
+
+A plug-in names its rule modules in the entry point group ``fenceline.findings``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+import inspect
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import Literal
 
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.registry import Registry
 
-
-@dataclass(frozen=True, slots=True)
-class Diagnostic:
-    """``places`` are the lines that are to blame (``name:line``), ``reference`` what says so, ``shown_by`` the scenario
-    that shows it; a ``remark`` is worth knowing, and no mistake by itself. ``node`` is the member whose loss shows it,
-    where not any one's does."""
-
-    locations: tuple[str, ...]
-    message: str
-    rule: str = ""
-    reference: str = ""
-    shown_by: str = ""
-    is_note: bool = False
-    node: str = ""
-
-    @property
-    def location(self) -> str:
-        """The first line that is to blame."""
-        return self.locations[0]
-
-    def to_json(self) -> dict[str, object]:
-        """Return the diagnostic with the keys that an adopted project saves."""
-        return {"places": self.locations, "text": self.message, "rule": self.rule, "reference": self.reference,
-                "shown_by": self.shown_by, "remark": self.is_note, "node": self.node}
-
-
-#: What a finding may be ``shown_by``; ``fenceline.config.adopt.feature`` knows the scenarios by these words.
+# Values for ``shown_by``. The generator of the acceptance suite picks scenarios by matching words in these texts.
 SHOWN_BY_POWER_LOSS = "the active node loses its power"
 SHOWN_BY_HANG = "the active node loses its power, or hangs"
 SHOWN_BY_KILL = "the process of the service is killed"
@@ -55,94 +36,211 @@ SHOWN_BY_STANDBY = "a clean move, and a node in standby"
 SHOWN_BY_REAL_SERVER_LOSS = "a real server dies"
 SHOWN_BY_REPLICATION_LOSS = "the replication link is cut, then the power of the node that writes"
 SHOWN_BY_COLD_START = "all nodes lose their power, and one starts alone"
-#: ``shown_by`` of a difference between files: no scenario can show it.
-SHOWN_BY_NOTHING = "no scenario: here all nodes have what the first file says"
-#: Rules that only say that two files are not the same.
+#: For problems that the test cluster cannot reproduce, such as a difference between two nodes' files.
+SHOWN_BY_NOTHING = "no scenario: all nodes of the test cluster use the first file"
+
+#: Rules that report only that two files differ.
 _DIFFERENCE_RULES = ("copies-differ", "corosync-differs", "haresources-differ")
-Rule = Callable[[SourceConfig, float], Iterator[Diagnostic]]
-#: Every rule, by its name.
+_RULE_SEPARATOR = ", "
+
+Severity = Literal["error", "note"]
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnostic:
+    """A problem that a rule found in the configuration.
+
+    Attributes:
+        locations: The lines that cause the problem, each as ``file:line``, the most relevant first.
+        message: The problem and its consequence.
+        rule: The rule's id. A merged diagnostic has several ids, separated by commas.
+        reference: The manual or source code on which the rule is based.
+        shown_by: The scenario that demonstrates the problem on a running cluster.
+        is_note: Whether the diagnostic is only advice, and not an error.
+        node: The node whose loss demonstrates the problem. Empty if the node does not matter.
+    """
+
+    locations: tuple[str, ...]
+    message: str
+    rule: str = ""
+    reference: str = ""
+    shown_by: str = ""
+    is_note: bool = False
+    node: str = ""
+
+    @property
+    def location(self) -> str:
+        """The primary location."""
+        return self.locations[0]
+
+    @property
+    def rule_ids(self) -> list[str]:
+        """The ids of all rules that contributed to the diagnostic."""
+        return self.rule.split(_RULE_SEPARATOR)
+
+    @property
+    def severity(self) -> Severity:
+        """``error`` or ``note``."""
+        return "note" if self.is_note else "error"
+
+    def to_json(self) -> dict[str, object]:
+        """Return the diagnostic with the keys that an adopted project saves."""
+        return {"places": self.locations, "text": self.message, "rule": self.rule, "reference": self.reference,
+                "shown_by": self.shown_by, "remark": self.is_note, "node": self.node}
+
+
+RuleFunction = Callable[[SourceConfig, float], Iterator[Diagnostic]]
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """A registered lint rule. See ``rule`` for the fields."""
+
+    id: str
+    function: RuleFunction
+    reference: str
+    shown_by: str
+    severity: Severity
+    needs_cib: bool
+
+    @property
+    def product(self) -> str:
+        """The sub-package of ``lint`` that defines the rule. For a plug-in's rule, its top-level package."""
+        return self.function.__module__.removeprefix(f"{__package__}.").partition(".")[0]
+
+    @property
+    def summary(self) -> str:
+        """The first paragraph of the function's docstring, on one line."""
+        return " ".join((inspect.getdoc(self.function) or self.id).partition("\n\n")[0].split())
+
+    def __call__(self, config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+        """Run the rule, and add its id, reference and scenario to each diagnostic."""
+        if self.needs_cib and config.cib is None:
+            return
+        for diagnostic in self.function(config, budget):
+            shown_by = f"{diagnostic.node} loses its power" if diagnostic.node else self.shown_by
+            yield replace(diagnostic, rule=self.id, reference=self.reference, shown_by=shown_by,
+                          is_note=diagnostic.is_note or self.severity == "note")
+
+
+#: All rules, by id.
 RULES: Registry[Rule] = Registry("finding")
 
 
 def diagnostic_at(*locations: str, message: str, is_note: bool = False, node: str = "") -> Diagnostic:
-    """A finding at ``places``; its rule adds what it knows."""
+    """Return a diagnostic at ``locations``, without duplicates. The rule fills in the remaining fields."""
     return Diagnostic(tuple(dict.fromkeys(locations)), message, is_note=is_note, node=node)
 
 
-def rule(rule_id: str, reference: str, shown_by: str,
-         needs_cib: bool = False) -> Callable[[Callable[..., Iterator[Diagnostic]]], Rule]:
-    """Registers a function as the rule ``name``. It is given the cluster and its failover budget (s); where it is
-    ``of_cib``, only a cluster that has one."""
-    def mark(function: Callable[..., Iterator[Diagnostic]]) -> Rule:
-        def run(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
-            if needs_cib and config.cib is None:
-                return
-            for one in function(config, budget):
-                yield replace(one, rule=rule_id, reference=reference,
-                              shown_by=f"{one.node} loses its power" if one.node else shown_by)
-        run.__doc__, run.__module__, run.__name__ = function.__doc__, function.__module__, function.__name__
-        RULES.register(rule_id, run)
-        return run
-    return mark
+def rule(rule_id: str, reference: str, shown_by: str, needs_cib: bool = False,
+         severity: Severity = "error") -> Callable[[RuleFunction], Rule]:
+    """Return a decorator that registers a function as a lint rule.
+
+    Args:
+        rule_id: The rule's stable id, as used by ``fenceline lint --ignore``.
+        reference: The manual or source code on which the rule is based.
+        shown_by: The scenario that demonstrates the problem, usually a ``SHOWN_BY_`` constant.
+        needs_cib: Run the rule only if the configuration has a CIB.
+        severity: ``note`` makes all of the rule's diagnostics notes. An ``error`` rule may still yield single notes.
+    """
+    def register(function: RuleFunction) -> Rule:
+        return RULES.register(rule_id, Rule(rule_id, function, reference, shown_by, severity, needs_cib))
+    return register
 
 
-#: ``rule``, about Pacemaker's CIB: what it is given has one.
+#: Like ``rule``, for a function that relies on ``config.cib`` being present.
 cib_rule = partial(rule, needs_cib=True)
 
 
-def _merge_parts(sign: str, one: str, other: str) -> str:
-    """What two findings of the same lines say, each thing once."""
-    return sign.join(dict.fromkeys((*one.split(sign), *other.split(sign))))
+def split_location(location: str) -> tuple[str, int]:
+    """Return the file name and line number of a ``file:line`` location. The number is 0 if there is none."""
+    name, _, line = location.rpartition(":")
+    return (name, int(line)) if line.isdigit() else (location, 0)
 
 
-def _merge_across_files(findings: Iterable[Diagnostic]) -> list[Diagnostic]:
-    """``findings``; what one rule says of several files is one."""
-    found: list[Diagnostic] = []
-    for one in findings:
-        files = {place.rpartition(":")[0] for place in one.locations}
-        twin = next((index for index, other in enumerate(found) if (other.rule, other.message) == (one.rule, one.message)
-                     and not files & {place.rpartition(":")[0] for place in other.locations}), None)
-        if twin is None:
-            found.append(one)
+def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ()) -> list[Diagnostic]:
+    """Run all rules and return their diagnostics, sorted by input file and line.
+
+    Diagnostics at the same locations are merged, and so are equal diagnostics in the files of several nodes.
+
+    Args:
+        config: The configuration to check.
+        budget: The longest acceptable downtime of a service, in seconds.
+        ignore: Ids of rules to skip.
+    """
+    diagnostics = [diagnostic for lint_rule in RULES.values() if lint_rule.id not in ignore
+                   for diagnostic in lint_rule(config, budget)]
+    diagnostics = _merge_by_locations(_merge_across_files(diagnostics))
+    diagnostics = _extend_to_copies(config, _drop_explained_differences(diagnostics))
+    names = [file.name for file in config.files]
+
+    def position(diagnostic: Diagnostic) -> tuple[int, int]:
+        name, line = split_location(diagnostic.location)
+        return names.index(name) if name in names else len(names), line
+    return sorted(diagnostics, key=position)
+
+
+def _file_names(diagnostic: Diagnostic) -> set[str]:
+    return {location.rpartition(":")[0] for location in diagnostic.locations}
+
+
+def _merge_across_files(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
+    """Merge diagnostics that have the same rule and message, but are in different files."""
+    merged: list[Diagnostic] = []
+    for diagnostic in diagnostics:
+        for index, other in enumerate(merged):
+            is_same_problem = (other.rule, other.message) == (diagnostic.rule, diagnostic.message)
+            if is_same_problem and _file_names(diagnostic).isdisjoint(_file_names(other)):
+                merged[index] = replace(other, locations=(*other.locations, *diagnostic.locations))
+                break
         else:
-            found[twin] = replace(found[twin], places=(*found[twin].locations, *one.locations))
-    return found
+            merged.append(diagnostic)
+    return merged
 
 
-def _locations_in_copies(config: SourceConfig, finding: Diagnostic) -> Iterator[str]:
-    """The same lines in the files of other nodes that are the same as a whole."""
-    files = {one.name: one for one in config.files if one.node}
-    for place in finding.locations:
-        name, _, line = place.rpartition(":")
-        mine = files.get(name)
-        yield from (f"{other.name}:{line}" for other in files.values() if mine is not None and other.kind == mine.kind
-                    and other.source.text == mine.source.text)
+def _join_unique(separator: str, first: str, second: str) -> str:
+    """Join two lists of parts that ``separator`` separates, and keep each part once."""
+    return separator.join(dict.fromkeys((*first.split(separator), *second.split(separator))))
 
 
-def run_rules(config: SourceConfig, budget: float) -> list[Diagnostic]:
-    """What all rules find in ``original``, whose services may be away for ``budget`` (s): in the order of the files and
-    lines. What several rules say of the same lines is one finding, and so is what one says of each node's file."""
-    found: dict[tuple[str, ...], Diagnostic] = {}
-    for one in _merge_across_files(one for each in RULES.values() for one in each(config, budget)):
-        there = found.get(one.locations)
-        if there is None:
-            found[one.locations] = one
-        else:
-            found[one.locations] = Diagnostic(
-                one.locations, _merge_parts("; ", there.message, one.message), _merge_parts(", ", there.rule, one.rule),
-                _merge_parts("; ", there.reference, one.reference), _merge_parts("; ", there.shown_by, one.shown_by),
-                there.is_note and one.is_note, there.node or one.node)
-    # a difference between copies of which another rule says what is wrong
-    explained = {place for one in found.values() if one.rule not in _DIFFERENCE_RULES for place in one.locations}
-    found = {places: one for places, one in found.items() if one.rule not in _DIFFERENCE_RULES
-             or not explained & set(places)}
-    whole: dict[tuple[str, frozenset[str]], Diagnostic] = {}
-    for one in found.values():  # what one copy says of another is said once
-        places = tuple(dict.fromkeys((*one.locations, *_locations_in_copies(config, one))))
-        whole.setdefault((one.message, frozenset(places)), replace(one, places=places))
-    names = [one.name for one in config.files]
+def _merge_by_locations(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
+    """Merge diagnostics that have exactly the same locations."""
+    merged: dict[tuple[str, ...], Diagnostic] = {}
+    for diagnostic in diagnostics:
+        earlier = merged.get(diagnostic.locations)
+        merged[diagnostic.locations] = diagnostic if earlier is None else Diagnostic(
+            locations=diagnostic.locations,
+            message=_join_unique("; ", earlier.message, diagnostic.message),
+            rule=_join_unique(_RULE_SEPARATOR, earlier.rule, diagnostic.rule),
+            reference=_join_unique("; ", earlier.reference, diagnostic.reference),
+            shown_by=_join_unique("; ", earlier.shown_by, diagnostic.shown_by),
+            is_note=earlier.is_note and diagnostic.is_note,
+            node=earlier.node or diagnostic.node)
+    return list(merged.values())
 
-    def order(one: Diagnostic) -> tuple[int, int]:
-        name, _, line = one.location.rpartition(":")
-        return (names.index(name) if name in names else len(names), int(line) if line.isdigit() else 0)
-    return sorted(whole.values(), key=order)
+
+def _drop_explained_differences(diagnostics: list[Diagnostic]) -> list[Diagnostic]:
+    """Drop each "files differ" diagnostic at a line for which another rule reports the actual problem."""
+    explained = {location for diagnostic in diagnostics if diagnostic.rule not in _DIFFERENCE_RULES
+                 for location in diagnostic.locations}
+    return [diagnostic for diagnostic in diagnostics
+            if diagnostic.rule not in _DIFFERENCE_RULES or explained.isdisjoint(diagnostic.locations)]
+
+
+def _extend_to_copies(config: SourceConfig, diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
+    """Add the same lines in other nodes' identical files, and drop the duplicates that this produces."""
+    unique: dict[tuple[str, frozenset[str]], Diagnostic] = {}
+    for diagnostic in diagnostics:
+        locations = tuple(dict.fromkeys((*diagnostic.locations, *_locations_in_copies(config, diagnostic))))
+        unique.setdefault((diagnostic.message, frozenset(locations)), replace(diagnostic, locations=locations))
+    return list(unique.values())
+
+
+def _locations_in_copies(config: SourceConfig, diagnostic: Diagnostic) -> Iterator[str]:
+    """Yield the diagnostic's lines in every node's file that is identical to the file at fault."""
+    files = {file.name: file for file in config.files if file.node}
+    for location in diagnostic.locations:
+        name, _, line = location.rpartition(":")
+        if (file := files.get(name)) is not None:
+            yield from (f"{other.name}:{line}" for other in files.values()
+                        if other.kind == file.kind and other.source.text == file.source.text)

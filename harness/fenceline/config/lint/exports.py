@@ -13,7 +13,7 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import floating_addresses, network_24
 from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.storage import mounted_devices
+from fenceline.config.lint.mounts import mounted_devices
 
 
 def _failover_mount_points(config: SourceConfig) -> set[str]:

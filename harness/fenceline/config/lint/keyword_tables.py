@@ -5,14 +5,11 @@ The rules report only words that are close to a known keyword. Any other word ma
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
-from fenceline.config.source.typos import intended_name
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.lint.haproxy.proxies import sections
+from fenceline.config.source.source_config import BlockFile
+from fenceline.config.source.typos import intended_name
 
 #: The keywords of each product, in any version.
 KEYWORDS = {name: frozenset(tokens.split()) for name, tokens in {
@@ -71,28 +68,6 @@ KEYWORDS = {name: frozenset(tokens.split()) for name, tokens in {
     pacemaker ping ping_group quorum_server realtime record_config_changes record_pengine_inputs respawn rtprio serial
     stonith stonith_host syslogmsgfmt traditional_compression ucast ucast6 udp udpport use_apphbd use_logd uuidfrom
     warntime watchdog"""}.items()}
-#: {ha.cf keyword: (pattern of its valid values, explanation)}
-_VALUE_PATTERNS = {
-    "auto_failback": (r"^(on|off|yes|no|true|false|y|n|1|0|legacy)$", "the value must be on, off or legacy"),
-    "mcast": (r"^\S+ (22[4-9]|23\d)\.", "the group must be between 224.0.0.0 and 239.255.255.255")}
-#: DRBD keywords that are followed by user-defined names.
-_KEYWORDS_BEFORE_NAMES = ("connection", "host", "hosts", "include", "on", "resource", "resync-after", "stacked-on-top-of")
-#: The valid attributes of each cluster.conf element.
-_ATTRIBUTES_BY_TAG = {name: tokens.split() for name, tokens in {
-    "cluster": "name alias config_version", "cman": """two_node expected_votes quorum_dev_poll broadcast transport port
-        cluster_id keyfile upgrading disallowed shutdown_timeout ccsd_poll debug""",
-    "totem": """token consensus join token_retransmits_before_loss_const token_retransmit hold fail_recv_const secauth
-        rrp_mode rrp_problem_count_timeout rrp_problem_count_threshold keyfile version interface vsftype netmtu
-        max_messages window_size miss_count_const""",
-    "clusternode": "name nodeid votes weight nofence",
-    "fence_daemon": "post_join_delay post_fail_delay clean_start override_path override_time skip_undefined",
-    "failoverdomain": "name ordered restricted nofailback", "failoverdomainnode": "name priority",
-    "service": """name domain autostart exclusive recovery max_restarts restart_expire_time depend depend_mode
-        hardrecovery nfslock nfs_client_cache priority ref""",
-    "vm": """name domain autostart exclusive recovery max_restarts restart_expire_time migrate path use_virsh xmlfile
-        depend depend_mode hypervisor hypervisor_uri migration_uri migration_mapping migrate_options snapshot
-        status_program tunnelled no_kill ref""",
-    "ip": "address family monitor_link nfslock sleeptime disable_rdisc prefer_interface nfsrestart ref"}.items()}
 
 
 def find_typos(file: BlockFile, block: Directive, known: frozenset[str], within: frozenset[str] | None) -> Iterator[
@@ -112,63 +87,3 @@ def find_typos(file: BlockFile, block: Directive, known: frozenset[str], within:
             yield file.at(directive), directive.name, intended
         elif directive.body is not None and (within is None or directive.name in within):
             yield from find_typos(file, directive, known, within)
-
-
-@rule("keepalived-word-unknown", "keepalived.conf(5)", SHOWN_BY_POWER_LOSS)
-def check_keepalived_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A keyword in keepalived.conf is misspelt."""
-    for file in config.keepalived:
-        for location, typo, intended in find_typos(file, file.root, KEYWORDS["keepalived"], KEYWORDS["blocks"]):
-            yield diagnostic_at(location, message=f"{typo} is not a keyword (did you mean {intended}?): keepalived ignores it")
-
-
-@rule("drbd-word-unknown", "drbd.conf(5)", SHOWN_BY_POWER_LOSS)
-def check_drbd_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A DRBD keyword is misspelt, or a statement lacks its semicolon."""
-    for file in config.drbd:
-        for location, typo, intended in find_typos(file, file.root, KEYWORDS["drbd"], None):
-            yield diagnostic_at(location, message=f"{typo} is not a keyword (did you mean {intended}?): drbdadm rejects the file")
-        for directive in _unterminated(file.root):
-            yield diagnostic_at(file.at(directive), message=f"there is no semicolon after {directive.name}: drbdadm rejects the file")
-
-
-def _unterminated(block: Directive) -> Iterator[Directive]:
-    """Yield the statements that run on into another DRBD keyword, because their semicolon is missing."""
-    for directive in block.body or ():
-        yield from _unterminated(directive)
-        if directive.name in KEYWORDS["drbd"] and directive.name not in _KEYWORDS_BEFORE_NAMES and set(directive.words[1:]) & KEYWORDS["drbd"]:
-            yield directive
-
-
-@rule("heartbeat-word-unknown", "ha.cf(5); heartbeat's source, config.c: Illegal directive", SHOWN_BY_POWER_LOSS)
-def check_heartbeat_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A keyword in ha.cf is misspelt, or has an invalid value."""
-    for file in config.ha_cf:
-        for line, tokens in file.lines:
-            if intended := intended_name(tokens[0].lower(), KEYWORDS["heartbeat"]):
-                yield diagnostic_at(file.at(line), message=f"{tokens[0]} is not a keyword (did you mean {intended}?): heartbeat does not start")
-        for keyword, (pattern, explanation) in _VALUE_PATTERNS.items():
-            for line, tokens in file.all(keyword):
-                if tokens and not re.search(pattern, " ".join(tokens).lower()):
-                    yield diagnostic_at(file.at(line), message=f"{keyword} {' '.join(tokens)}: {explanation}: heartbeat does not start")
-
-
-@rule("proxy-word-unknown", "HAProxy, Configuration Manual: keywords", SHOWN_BY_POWER_LOSS)
-def check_haproxy_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A keyword in haproxy.cfg is misspelt."""
-    for section in (section for file in sections(config) for section in file
-                if section.kind in ("global", "defaults", "frontend", "backend", "listen")):
-        for number, tokens in section.lines:
-            name = tokens[1] if tokens[0] == "no" and len(tokens) > 1 else tokens[0]
-            if len(name) > 3 and (intended := intended_name(name, KEYWORDS["haproxy"])):
-                yield diagnostic_at(section.source.at(number), message=f"{name} is not a keyword (did you mean {intended}?): HAProxy does not start")
-
-
-@rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
-def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """An attribute in cluster.conf is misspelt."""
-    source, root = config.cluster_conf or (None, None)
-    for element in root.walk() if root is not None else ():
-        for attribute in element.attributes if element.tag in _ATTRIBUTES_BY_TAG else ():
-            if (intended := intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])) and intended not in element.attributes:
-                yield diagnostic_at(source.at(element.line), message=f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not start, or ignores it")

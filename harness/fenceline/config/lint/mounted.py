@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.rhcs import resources_of, started
+from fenceline.config.formats.cluster_conf import service_resources, shared_resources
 from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.lint.paths import data_directories, is_under
-from fenceline.config.lint.storage import mounted_devices
+from fenceline.config.lint.pacemaker.resources.data_directories import data_directories
+from fenceline.config.lint.paths import is_under
+from fenceline.config.lint.mounts import mounted_devices
 
 #: Applications that write to their service's disk, by their names in Heartbeat and cman.
 _WRITING_APPLICATION = re.compile(r"mysqld?|mariadb|postgres\S*|postfix|dovecot|oracledb|orainstance|mongod")
@@ -46,7 +47,7 @@ def _legacy_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str
     source, root = config.cluster_conf or (None, None)
     for rm in root.all("rm") if root is not None else ():
         for service in rm.all("service"):
-            parts = started(service, resources_of(rm))
+            parts = service_resources(service, shared_resources(rm))
             yield [(resource.get("options"), source.at(resource.line)) for _, resource in parts if resource.tag == "fs"], [
                 resource.tag for _, resource in parts]
 

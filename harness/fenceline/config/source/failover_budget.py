@@ -13,6 +13,8 @@ from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import parse_duration
 
+#: The failover budget that the lint rules assume if the configuration is too incomplete to calculate one.
+DEFAULT_BUDGET_S = 60.0
 #: Real machines need more than the sum of the timeouts: add 25 %, and allow at least this many seconds in all.
 _MARGIN = 1.25
 _MIN_BUDGET_S = 10.0

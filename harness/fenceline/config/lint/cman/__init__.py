@@ -1,0 +1,1 @@
+"""Lint rules for cman and rgmanager (cluster.conf)."""

@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.rhcs import resources_of, started
+from fenceline.config.formats.cluster_conf import service_resources, shared_resources
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.xml_tree import Element
@@ -181,8 +181,8 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
     """A service uses files on another service's disk, or mounts a volume that it does not activate."""
     source, elements = _elements(config)
     for rm in (element for element in elements if element.tag == "rm"):
-        shared = resources_of(rm)
-        service_resources = {service.get("name"): started(service, shared) for service in rm.all("service")}
+        shared = shared_resources(rm)
+        service_resources = {service.get("name"): service_resources(service, shared) for service in rm.all("service")}
         mounts = {name: {resource.get("mountpoint").rstrip("/") for _, resource in resources if resource.tag == "fs"} - {""}
                   for name, resources in service_resources.items()}
         groups = {resource.get("vg_name"): resource for block in rm.all("resources") for resource in block.all("lvm")

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import natural_number, short_name
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
-from fenceline.config.lint.quorum import total_votes
+from fenceline.config.lint.corosync.quorum import total_votes
 
 
 @rule("corosync-incomplete", "corosync.conf(5): crypto_cipher, provider; corosync-qdevice(8)", SHOWN_BY_POWER_LOSS)

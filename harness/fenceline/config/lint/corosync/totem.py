@@ -10,7 +10,7 @@ from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import ring_addresses, shared_link_network, network_of
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.quorum import total_votes
+from fenceline.config.lint.corosync.quorum import total_votes
 
 #: Keys whose values are integers. Times are in milliseconds.
 _INTEGER_KEYS = frozenset({"version", "nodeid", "quorum_votes", "token", "token_retransmit", "hold", "join", "consensus",

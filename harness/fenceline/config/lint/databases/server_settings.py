@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, node_addresses
-from fenceline.config.lint.replicas import promotable_postgresql
+from fenceline.config.lint.databases.replication import promotable_postgresql
 
 #: {option: (the value that Galera requires, the consequence of another value)}
 _GALERA_REQUIREMENTS = {"binlog_format": ("row", "the other nodes end up with different rows than the node that was written to"),

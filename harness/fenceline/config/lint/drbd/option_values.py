@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.storage import drbd_resources
+from fenceline.config.lint.drbd.resource_view import drbd_resources
 
 _SHOWN_BY_LOSS_DURING_WRITES = "the active node loses its power while records are written"
 _NO_FLUSH_CONSEQUENCE = "a power loss discards acknowledged writes, unless the disk's cache is battery-backed"

@@ -13,7 +13,8 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import ring_addresses
 from fenceline.config.convert.drbd import device_paths
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.storage import DrbdResource, drbd_resources, mounted_devices
+from fenceline.config.lint.drbd.resource_view import DrbdResource, drbd_resources
+from fenceline.config.lint.mounts import mounted_devices
 
 #: Values of after-sb-* and rr-conflict that automatically discard one side's writes.
 _DISCARDING_POLICY = re.compile(r"discard-(younger-primary|older-primary|least-changes|node-\S+|local|remote)|violently(-as0p)?")

@@ -1,14 +1,14 @@
-"""Rules for address definitions that keepalived or the IPaddr2 agent cannot apply as written."""
+"""Rules for virtual addresses that keepalived cannot apply as written."""
 
 from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
+from fenceline.config.lint.addresses import MAX_LABEL_LENGTH
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
-MAX_LABEL_LENGTH = 15  # The kernel's limit for an interface label.
 #: Options whose argument is an address, which is therefore not a second virtual address.
 _OPTIONS_WITH_ADDRESS = ("broadcast", "brd", "peer", "netmask", "mask")
 
@@ -31,13 +31,3 @@ def _is_address(token: str) -> bool:
         return bool(ipaddress.ip_interface(token))
     except ValueError:
         return False
-
-
-@cib_rule("label-too-long", "ocf_heartbeat_IPaddr2(7): iflabel", SHOWN_BY_POWER_LOSS)
-def check_label_length(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """The label of an IPaddr2 resource, including the interface name, exceeds the kernel's limit."""
-    for resource in config.cib.resources:
-        label = f"{resource.value('nic')}:{resource.value('iflabel')}"
-        if resource.type == "IPaddr2" and resource.value("iflabel") and label.count(":") == 1 and len(label) > MAX_LABEL_LENGTH:
-            yield diagnostic_at(resource.parameters["iflabel"][1],
-                     message=f"{resource.id}: the label {label} is longer than {MAX_LABEL_LENGTH} characters: the resource never starts")

@@ -1,22 +1,18 @@
-"""Rules for misspelt agents, units and paths, and for scores and durations that are not numbers."""
+"""Rules for misspelt agents and units, and for scores and durations that are not numbers."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
-from fenceline.config.adopt.applications import KNOWN_PORTS
-from fenceline.config.source.typos import intended_name
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, RULES, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.agent_catalog import KNOWN_PORTS
 from fenceline.config.formats.cib.agent_defaults import ADVISED_TIMEOUTS_S
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.lint.keepalived.health_checks import DAEMONS
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS
-from fenceline.config.lint.needs import mount_point
-from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.storage import mount_points
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.typos import intended_name
 
 _UNITS = {*DAEMONS, *KNOWN_PORTS, "libvirtd", "smbd", "nmbd", "ctdb", "rpcbind", "chronyd", "iscsid", "multipathd",
           # These exist, although they are close to other names.
@@ -63,41 +59,3 @@ def check_numeric_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
         score = constraint.get("score")
         if score and not _SCORE.fullmatch(score):
             yield diagnostic_at(cib.at(constraint), message=f"{constraint.get('id')}: the score {score} is not a number: it counts as 0")
-
-
-@cib_rule("agents-folder-misspelt", "the agent's metadata; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
-def check_parameter_paths(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
-    """A path in a resource parameter looks like a typo for a mount point in the same group."""
-    cib = config.cib
-    reported = {location for diagnostic in RULES["not-on-its-disk"](config, budget) for location in diagnostic.locations}
-    mounts = {folder: resource for resource in cib.resources if len(folder := mount_point(resource)) > 3}
-    for mount, provider in mounts.items():
-        location = provider.parameters["pool" if provider.type == "ZFS" else "directory"][1]
-        wrong = [(resource.id, value, path_location) for resource in cib.primitives_in[provider.top_level_id] if resource is not provider
-                 for value, path_location in resource.parameters.values() if _is_typo_for_mount(value, mount, mounts)]
-        locations = [path_location for _, _, path_location in wrong]
-        if wrong and not reported & {location, *locations}:
-            # If several paths agree, the mount point is probably the mistake, so it comes first.
-            yield diagnostic_at(*((location, *locations) if len(wrong) > 1 else (*locations, location)),
-                     message=f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} uses {wrong[0][1]}, but {provider.id} is mounted on {mount}: that path holds no data")
-
-
-def _is_typo_for_mount(path: str, mount: str, mounts: Collection[str]) -> bool:
-    """Return whether ``path`` is under none of ``mounts``, but would be under ``mount`` without a typo."""
-    parent, _, last = mount.rpartition("/")
-    name = path.removeprefix(f"{parent}/").partition("/")[0]
-    return (path.startswith(f"{parent}/") and bool(intended_name(name, (last,)))
-            and not any(is_under(path, other) for other in mounts))
-
-
-@rule("folder-misspelt", "the application's configuration; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
-def check_application_paths(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
-    """A path in an application's configuration looks like a typo for a mount point that fails over."""
-    there = {folder for folder in mount_points(config) if folder.count("/") > 1}
-    # Another rule checks the parameters of CIB resources.
-    files = [*config.service_files, *(file for file in config.files if file.kind == "cluster.conf")]
-    for source, number, line in numbered_lines(files if there else ()):
-        for path in re.findall(r"(?<![\w/.:-])/[\w./-]*[\w/-]", line.partition("#")[0]):
-            for mount in sorted(there):
-                if not mount.startswith("/var") and _is_typo_for_mount(path, mount, there):
-                    yield diagnostic_at(source.at(number), message=f"{path} is on each node's local disk, but the storage that fails over is mounted on {mount}: the other node has different data there, or none")

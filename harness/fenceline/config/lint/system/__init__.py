@@ -1,0 +1,1 @@
+"""Lint rules for the nodes' own settings and the applications' configuration files."""

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, D
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.needs import HELPER_AGENTS
+from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
 
 #: Roles that match any instance. A read-only address may follow the unpromoted instances on purpose.
 ANY_ROLE = ("", "started")

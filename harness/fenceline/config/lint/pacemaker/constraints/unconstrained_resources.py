@@ -9,7 +9,7 @@ from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.needs import HELPER_AGENTS, misspelled_groups
+from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, misspelled_groups
 
 #: ``crm cluster init`` creates an admin-ip, which depends on nothing.
 _ADMIN_ADDRESS_ID = re.compile("adm|mgmt|manag|hawk|monitor", re.IGNORECASE)

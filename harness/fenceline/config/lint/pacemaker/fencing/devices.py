@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS, fence_targets, is_sbd, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig, nodes_of
-from fenceline.config.adopt.pdus import PDUS
+from fenceline.config.source.fence_devices import PDU_AGENTS
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.convert.fencedevices import IPMI
 from fenceline.config.convert.fencelevels import devices_in
@@ -25,7 +25,7 @@ BMC_AGENTS = (*IPMI, "fence_redfish", "fence_ilo", "fence_ilo2", "fence_ilo_ssh"
 
 def is_pdu(agent: str) -> bool:
     """Return whether ``agent`` switches the outlets of a power distribution unit."""
-    return agent in PDUS or re.match(
+    return agent in PDU_AGENTS or re.match(
         r"fence_(apc|eaton|wti|raritan|ipdu|emerson|tripplite|powerman|cyberpower|lpar_pdu)|external/(rackpdu|ippower)|"
         r"apcmaster", agent) is not None
 

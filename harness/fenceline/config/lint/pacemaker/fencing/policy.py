@@ -13,8 +13,8 @@ from fenceline.config.source.placement import allowed_nodes, nothing_may_run, lo
 from fenceline.config.formats.cib.values import score_or_zero, parse_seconds
 from fenceline.config.convert.fencedevices import TOYS
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
-from fenceline.config.lint.spelling import misspelled_options
-from fenceline.config.lint.unknown import unknown_nodes
+from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
+from fenceline.config.lint.pacemaker.unknown_references import unknown_nodes
 
 _EXCESSIVE_DELAY_S = 60.0  # Delays of 5 to 30 s are usual.
 #: Agents that do not wait for the power to go off.
@@ -122,7 +122,7 @@ def check_device_on_target(config: SourceConfig, _budget: float) -> Iterator[Dia
     uncovered = set(config.members) - {host for candidate in cib.devices for host in fence_targets(candidate)}
     for device in cib.devices:
         targets = fence_targets(device)
-        where = allowed_nodes(config, {device.id})
+        usable_on = allowed_nodes(config, {device.id})
         if any(unknown_nodes(config, constraint) for constraint in cib.constraints("rsc_location")
                if device.id in cib.location_targets(constraint)):
             continue  # There is a ban, but its node name is misspelt.
@@ -132,7 +132,7 @@ def check_device_on_target(config: SourceConfig, _budget: float) -> Iterator[Dia
             continue  # The device contacts only the target itself, or a disk that all nodes share.
         if uncovered and (banned[device.id] == uncovered or len(cib.devices) == 1):
             continue  # The device is meant for a node that nothing fences, so its host list is what is wrong.
-        if len(targets) == 1 and targets[0] in config.members and targets[0] in where and len(where) > 1:
+        if len(targets) == 1 and targets[0] in config.members and targets[0] in usable_on and len(usable_on) > 1:
             # Bans from other nodes do not help, and are probably meant for the target.
             misplaced_bans = [cib.at(constraint) for constraint in cib.constraints("rsc_location") if device.id in cib.location_targets(constraint)
                      and score_or_zero(constraint.get("score", "0")) < 0]
@@ -155,18 +155,18 @@ def check_device_usable(config: SourceConfig, budget: float) -> Iterator[Diagnos
         if swapped & {location for _, location in device.parameters.values()}:
             continue
         bans = [ban for ban in cib.constraints("rsc_location") if device.id in cib.location_targets(ban)]
-        targets, where = fence_targets(device), allowed_nodes(config, {device.id})
-        if not bans or len(where) > 1 or (where and where[0] not in targets):
+        targets, usable_on = fence_targets(device), allowed_nodes(config, {device.id})
+        if not bans or len(usable_on) > 1 or (usable_on and usable_on[0] not in targets):
             continue
-        if where and (not covers_all_nodes or (len(targets) > 1 and device.type in BMC_AGENTS)):
+        if usable_on and (not covers_all_nodes or (len(targets) > 1 and device.type in BMC_AGENTS)):
             continue  # Its host list is wrong, which another rule reports.
         others = [ban for ban in bans if ban.get("node") not in targets] or bans
         locations = [cib.at(ban) for ban in (*others, *(ban for ban in bans if ban not in others))]
-        if where:
-            problem = f"may be used only by {allowed_nodes[0]}, which is its target: no other node can fence it"
+        if usable_on:
+            problem = f"may be used only by {usable_on[0]}, which is its target: no other node can fence it"
         else:
             problem = (f"is banned from every node, so no node can use it: {', '.join(targets) or 'its target'} cannot be fenced")
-        yield diagnostic_at(*locations, message=f"{device.id} {problem}", node=single_member(config, where or targets))
+        yield diagnostic_at(*locations, message=f"{device.id} {problem}", node=single_member(config, usable_on or targets))
 
 
 @cib_rule("fencing-late", "Pacemaker Explained, Fencing: pcmk_delay_base, pcmk_delay_max, priority-fencing-delay",

@@ -1,0 +1,84 @@
+"""The command ``lint``."""
+
+from __future__ import annotations
+
+import argparse
+import difflib
+import sys
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
+from fenceline.config.formats.limits import resource_limits
+from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
+from fenceline.config.lint.output import FORMATTERS
+from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
+from fenceline.config.source.source_config import IncompleteConfigError, read_source_config
+from fenceline.config.convert.inputs.secret_search import without_secrets
+from fenceline.config.source.archives import read_sources
+from fenceline.core.errors import FencelineError
+from fenceline.core.masking import mask, masked_errors, one_line
+
+
+def lint(args: argparse.Namespace) -> int:
+    """Print the diagnostics for the cluster configuration in ``args.files``.
+
+    Returns:
+        1 if any diagnostic is an error, otherwise 0.
+
+    Raises:
+        FencelineError: If an ignored rule does not exist, or the files cannot be read or parsed.
+    """
+    ignored = _rule_ids(args.ignore)
+    with masked_errors(), resource_limits(", ".join(args.files)):
+        sources = read_sources(args.files)
+        diagnostics, warnings = _check(classify_unpacked(sources, args.files), ignored)
+        paths = [source.name for source in sources]
+        diagnostics = [
+            replace(diagnostic, message=_printable(diagnostic.message), shown_by=_printable(diagnostic.shown_by),
+                    locations=tuple(_printable(_full_location(location, paths)) for location in diagnostic.locations))
+            for diagnostic in diagnostics]
+        warnings = [_printable(warning) for warning in warnings]
+    for warning in warnings:
+        print(f"fenceline: warning: {warning}", file=sys.stderr)
+    print(FORMATTERS[args.format](diagnostics, warnings))
+    return 0 if all(diagnostic.is_note for diagnostic in diagnostics) else 1
+
+
+def _rule_ids(values: Iterable[str]) -> set[str]:
+    """Return the rule ids in the comma-separated ``values``.
+
+    Raises:
+        FencelineError: If a rule does not exist.
+    """
+    rule_ids = {rule_id.strip() for value in values for rule_id in value.split(",")} - {""}
+    for rule_id in sorted(rule_ids - RULES.keys()):
+        nearest = difflib.get_close_matches(rule_id, list(RULES), n=3, cutoff=0)
+        raise FencelineError(f"--ignore: there is no rule {rule_id!r}; the nearest ids are {', '.join(nearest)}")
+    return rule_ids
+
+
+def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic], list[str]]:
+    """Return the diagnostics for ``files``, and a warning for each part of the cluster that could not be checked."""
+    sources = without_secrets([file.source for file in files])
+    files = [replace(file, source=source) for file, source in zip(files, sources, strict=True)]
+    warnings = unread_messages(sources)
+    try:
+        config = read_source_config(files)
+    except IncompleteConfigError as error:
+        reason = " ".join(line.strip() for line in error.message.splitlines())
+        warnings.append(f"the files are not a complete cluster, so only some rules apply: {reason}")
+        return run_rules(error.config, DEFAULT_BUDGET_S, ignored), warnings
+    warnings += [f"{name}: not read: {reason}" for name, reason in config.skipped_files]
+    return run_rules(config, failover_budget(config).total, ignored), list(dict.fromkeys(warnings + config.unread))
+
+
+def _full_location(location: str, paths: Sequence[str]) -> str:
+    """Restore the folder that was stripped from the location's file name, so that editors and CI find the file."""
+    name, _, line = location.rpartition(":")
+    matches = [path for path in paths if f"/{path}".endswith(f"/{name}")]
+    return f"{min(matches, key=len)}:{line}" if matches else location
+
+
+def _printable(text: str) -> str:
+    return mask(one_line(text))

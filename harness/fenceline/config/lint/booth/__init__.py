@@ -1,0 +1,1 @@
+"""Rules for booth and multi-site tickets."""

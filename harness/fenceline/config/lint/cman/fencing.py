@@ -1,0 +1,146 @@
+"""Rules for the fence devices and the fence daemon in cluster.conf."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.xml_tree import Element
+from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_COLD_START, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, is_pdu
+from fenceline.config.source.source_config import SourceConfig
+
+#: The attributes by which fence agents select an outlet or a machine.
+_OUTLET_ATTRIBUTES = ("port", "plug", "blade", "domain", "nodename")
+
+
+@rule("cman-not-fenced", "Red Hat, Cluster Administration (RHEL 6), Fencing: a fence method for each node", SHOWN_BY_PARTITION)
+def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A cman node has no working fence device, so fenced waits for ever or for a manual acknowledgement."""
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    agents = {element.get("name"): element.get("agent") for element in root.walk() if element.tag == "fencedevice"}
+    unfenced = [node for node in root.walk() if node.tag == "clusternode" and not any(
+        agents.get(device.get("name"), "") not in ("", "fence_manual") for device in node.walk()
+        if device.tag == "device")]
+    if unfenced:
+        device_names = {device.get("name") for node in unfenced for device in node.walk() if device.tag == "device"}
+        manual = [element for element in root.walk() if element.get("agent") == "fence_manual" and element.get("name") in device_names]
+        yield diagnostic_at(*(source.at(element.line) for element in (*unfenced, *manual)),
+                 message=f"{' and '.join(node.get('name') for node in unfenced)} has no fence device: when it is lost, no node takes over its services")
+
+
+@rule("cman-no-delay", "Red Hat, Cluster Administration (RHEL 6), two-node clusters: delay of a fence device", SHOWN_BY_PARTITION)
+def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The fence devices of a two-node cman cluster have no delay or equal delays, so the nodes fence each other."""
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    members = [element for element in root.walk() if element.tag == "clusternode"]
+    manual_devices = {element.get("name") for element in root.walk() if element.get("agent") == "fence_manual"}
+    devices = [element for element in root.walk() if element.tag in ("device", "fencedevice") and element.get("name") not in manual_devices]
+    if len(members) == 2 and any(element.get("two_node") == "1" for element in root.all("cman")) and not any(
+            element.tag == "quorumd" for element in root.walk()) and any(element.tag == "device" for element in devices):
+        unit_delays = {element.get("name"): element.get("delay") for element in devices if element.tag == "fencedevice"}
+        # Only the first device of each node takes part in the fence race.
+        first_devices = [next((element for element in node.walk() if element.tag == "device" and element in devices), None) for node in members]
+        delays_s = [parse_seconds(element.get("delay") or unit_delays.get(element.get("name"), "")) or 0 for element in first_devices if element is not None]
+        if not any((parse_seconds(element.get("delay")) or 0) > 0 for element in root.walk()):
+            yield diagnostic_at(*(source.at(element.line) for element in devices if element.tag == "device"),
+                     message="neither node's fence device has a delay: when the nodes lose contact, they fence each other")
+        elif len(delays_s) == 2 and delays_s[0] == delays_s[1] > 0:
+            yield diagnostic_at(*(source.at(element.line) for element in first_devices if element is not None),
+                     message=f"both nodes' fence devices have a delay of {delays_s[0]:g} s: when the nodes lose contact, they fence each other")
+
+
+@rule("cman-supplies-apart", "Red Hat, Cluster Administration (RHEL 6), dual power supplies: all outlets off, then all "
+      "on", SHOWN_BY_NOTHING)
+def cman_supplies_apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The redundant power supplies of a node are switched one after the other, so the node never loses power."""
+    source, root = config.cluster_conf or (None, None)
+    units = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"} if root else {}
+    for method in (element for element in root.walk() if element.tag == "method") if root else ():
+        outlets: dict[tuple[str, str], list[Element]] = {}
+        for device in method.all("device"):
+            if device.get("name") in units and is_pdu(units[device.get("name")].get("agent")):
+                outlets.setdefault((device.get("name"), device.get("port") or device.get("plug")), []).append(device)
+        devices = [device for outlet_devices in outlets.values() for device in outlet_devices]
+        actions = [_fence_action(device, units[device.get("name")]) for device in sorted(devices, key=lambda device: device.line)]
+        off_count = actions.count("off")
+        all_off = off_count >= len({name for name, _ in outlets}) and actions[:off_count] == ["off"] * off_count
+        if len(outlets) > 1 and not all_off:
+            yield diagnostic_at(*(source.at(device.line) for device in devices),
+                     message=f"the outlets {', '.join(' '.join(outlet) for outlet in outlets)} of a node are switched one after the other: one supply is always on, so the node keeps running although it counts as fenced")
+
+
+def _fence_action(device: Element, unit: Element) -> str:
+    actions = (element.get(attribute) for element in (device, unit) for attribute in ("action", "option"))
+    return next(filter(None, actions), "reboot").lower()
+
+
+@rule("cman-clean-start", "fenced(8): clean_start is for who is certain that all nodes are down", SHOWN_BY_PARTITION)
+def cman_clean_start(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """clean_start is on, so nodes that were never seen at startup are not fenced."""
+    source, root = config.cluster_conf or (None, None)
+    for element in root.walk() if root else ():
+        if element.tag == "fence_daemon" and element.get("clean_start") == "1":
+            yield diagnostic_at(source.at(element.line), message="clean_start is on: a node that is not seen at startup is not fenced, and its services are started although they may still run there")
+
+
+@rule("cman-wrong-bmc", "fence_ipmilan(8), fence_ilo(8): a BMC controls the power of its own machine", SHOWN_BY_POWER_LOSS)
+def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Two cman nodes are fenced through the same BMC or the same outlet."""
+    source, root = config.cluster_conf or (None, None)
+    devices = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"} if root else {}
+    seen: dict[tuple[str, str], tuple[str, Element, Element]] = {}
+    reported: set[tuple[str, str, str]] = set()
+    for node in (element for element in root.walk() if element.tag == "clusternode") if root else ():
+        for device in (device for device in node.walk() if device.tag == "device" and device.get("name") in devices):
+            unit = devices[device.get("name")]
+            address = next((value for attribute in ("ipaddr", "ip", "hostname") for element in (device, unit)
+                            if (value := element.get(attribute))), "")
+            plug = "" if unit.get("agent") in BMC_AGENTS else next(filter(None, map(device.get, _OUTLET_ATTRIBUTES)), "")
+            if not address or (not plug and unit.get("agent") not in BMC_AGENTS):
+                continue
+            first_node, first, first_unit = seen.setdefault((address, plug), (node.get("name"), device, unit))
+            if first_node != node.get("name") and (first_node, node.get("name"), plug) not in reported:
+                reported.add((first_node, node.get("name"), plug))
+                # Either one fence device is used twice, or two fence devices have the same address.
+                culprits = (device, first) if unit is first_unit else (unit, first_unit)
+                switch = f"outlet {plug} of {device.get('name')}" if plug else f"BMC ({address})"
+                yield diagnostic_at(*(source.at(element.line) for element in culprits),
+                         message=f"{node.get('name')} and {first_node} are fenced by the same {switch}: fencing one of them powers off the other")
+
+
+@rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", SHOWN_BY_POWER_LOSS)
+def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A fence device is undefined or lacks its agent or outlet, or a node lacks the second link."""
+    source, root = config.cluster_conf or (None, None)
+    nodes = [element for element in root.walk() if element.tag == "clusternode"] if root else []
+    known = {element.get("name") for element in root.walk() if element.tag == "fencedevice"} if root else set()
+    for node in nodes:
+        for device in (device for device in node.walk() if device.tag == "device"):
+            if device.get("name") not in known:
+                yield diagnostic_at(source.at(device.line), message=f"{node.get('name')}: there is no fence device {device.get('name')} (defined: {', '.join(sorted(known)) or 'none'}): this method always fails")
+            agent = next((unit.get("agent") for unit in root.walk() if unit.tag == "fencedevice"
+                          and unit.get("name") == device.get("name")), "")
+            if is_pdu(agent) and not any(device.get(attribute) for attribute in ("port", "plug", "nodename", "outlet")):
+                yield diagnostic_at(source.at(device.line), message=f"{node.get('name')}: {device.get('name')} ({agent}) has no outlet (port): this method always fails")
+    for unit in (element for element in root.walk() if element.tag == "fencedevice") if root else ():
+        if not unit.get("agent"):
+            yield diagnostic_at(source.at(unit.line), message=f"{unit.get('name')} has no agent: it cannot fence any node")
+    linked = [element for element in nodes if any(True for _ in element.all("altname"))]
+    for device in nodes if linked else ():
+        if device not in linked:
+            yield diagnostic_at(source.at(device.line), message=f"{device.get('name')} has no altname, but other nodes do: all nodes need the second link, or cman does not start")
+
+
+@rule("cman-fences-at-boot", "fenced(8): post_join_delay", SHOWN_BY_COLD_START)
+def cman_fences_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """post_join_delay is so short that the first node to boot fences the slower ones."""
+    source, root = config.cluster_conf or (None, None)
+    for element in root.walk() if root else ():
+        delay = element.get("post_join_delay")
+        if element.tag == "fence_daemon" and delay.isdigit() and int(delay) < 3:
+            yield diagnostic_at(source.at(element.line), message=f"post_join_delay is {delay} s: when the whole cluster starts, a node that boots slightly later is fenced. 20 s or more is usual")

@@ -1,0 +1,29 @@
+"""Rule for attributes in cluster.conf whose value disables a feature or does harm."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.config.formats import booleans
+from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.fence_actions import NOT_FENCED, QUERY_ACTIONS
+from fenceline.config.source.source_config import SourceConfig
+
+#: {(element of cluster.conf, attribute): (pattern of its harmful values, consequence)}
+_CMAN_ATTRIBUTES = {
+    **{(tag, word): (QUERY_ACTIONS, NOT_FENCED) for tag in ("device", "fencedevice") for word in ("action", "option")},
+    ("totem", "token"): (r"\d{7,}|[2-9]\d{5}", "the unit is milliseconds, so it takes minutes to detect a lost node"),
+    ("ip", "monitor_link"): (booleans.RGMANAGER_AGENT.false_pattern, "a lost link goes unnoticed, so the address stays on an unreachable node"),
+}
+
+
+@rule("cman-value-voids", "the fencing agent's manual: action; cluster.conf(5): totem; ip.sh: monitor_link", SHOWN_BY_POWER_LOSS)
+def cman_value_voids(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An attribute in cluster.conf has a value that defeats fencing or failure detection."""
+    source, root = config.cluster_conf or (None, None)
+    for element in root.walk() if root is not None else ():
+        for (tag, attribute), (harmful, consequence) in _CMAN_ATTRIBUTES.items():
+            if element.tag == tag and re.fullmatch(harmful, element.get(attribute).lower()):
+                yield diagnostic_at(source.at(element.line), message=f"{element.get('name') or element.get('address') or tag}: {attribute} is "
+                                                   f"{element.get(attribute)}: {consequence}")

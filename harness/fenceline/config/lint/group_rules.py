@@ -1,0 +1,22 @@
+"""Application of Pacemaker's rules for groups to the services of rgmanager and Heartbeat."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.lint.diagnostic import Diagnostic, RULES
+from fenceline.config.source.source_config import SourceConfig
+
+#: Pacemaker rules that compare a group with its applications' files. They apply to rgmanager and Heartbeat services.
+_GROUP_RULES = ("not-on-its-disk", "pages-elsewhere", "volume-group-at-boot", "alias-unknown", "port-twice",
+              "listens-at-another")
+
+
+def run_group_rules(config: SourceConfig, translated: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+    """Run the rules for groups on ``translated``, the Pacemaker equivalent of ``config``.
+
+    Skip the locations that folder-misspelt reports.
+    """
+    misspelled = {location for diagnostic in RULES["folder-misspelt"](config, budget) for location in diagnostic.locations}
+    for name in _GROUP_RULES:
+        yield from (diagnostic for diagnostic in RULES[name](translated, budget) if not misspelled & set(diagnostic.locations))

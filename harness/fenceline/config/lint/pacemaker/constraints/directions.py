@@ -1,0 +1,112 @@
+"""Rules for order and colocation constraints whose direction, score or action is not what was meant."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, cib_rule, diagnostic_at
+from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies
+from fenceline.config.lint.pacemaker.constraints.dependencies import ANY_ROLE, is_node_local, is_storage
+from fenceline.config.source.source_config import SourceConfig
+
+
+def _unit_dependencies(config: SourceConfig) -> set[tuple[str, str]]:
+    """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local resources.
+    """
+    cib = config.cib
+    pairs = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
+    for order in cib.constraints("rsc_order"):
+        if order.get("kind", "Mandatory").lower() == "mandatory" and order.get("score", "INFINITY") != "0":
+            pairs |= {(then, first) for then, first in cib.dependencies(order) if is_node_local(cib, first)}
+    return {(unit, prerequisite) for unit, prerequisite in pairs if unit != prerequisite}
+
+
+@cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
+def apart_from_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A negative colocation keeps a resource away from the storage that it needs."""
+    cib = config.cib
+    needed = _unit_dependencies(config)
+    for colocation in cib.constraints("rsc_colocation"):
+        if score_or_zero(colocation.get("score", "INFINITY")) < 0 and colocation.get("with-rsc-role").lower() not in (
+                "slave", "unpromoted"):
+            for unit, other_unit in cib.dependencies(colocation):
+                if {(unit, other_unit), (other_unit, unit)} & needed:
+                    yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} is kept away from {other_unit} (score {colocation.get('score')}), but the two must run on the same node: the service never works")
+
+
+@cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
+def colocation_other_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """The promoted role is colocated with its service instead of the reverse, so stale data may be promoted."""
+    cib = config.cib
+    pairs = {pair for colocation in cib.constraints("rsc_colocation") for pair in cib.dependencies(colocation)}
+    for colocation in cib.constraints("rsc_colocation"):
+        unit, with_unit = cib.top_level_id_of(colocation.get("rsc")), cib.top_level_id_of(colocation.get("with-rsc"))
+        if (colocation.get("rsc-role").lower() in ("master", "promoted") and cib.is_promotable(unit) and with_unit in cib.primitives_in
+                and with_unit not in cib.clones and score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
+                # All conntrackd instances know the same connections, so its promoted role may follow the VIP.
+                and (with_unit, unit) not in pairs and not any(resource.type == "conntrackd" for resource in cib.primitives_in[unit])):
+            yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} is promoted where {with_unit} runs, instead of the other way round: {with_unit} is placed first, whether or not the data on that node is up to date")
+
+
+@cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
+def clone_follows_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A clone is colocated with a single resource, so only one instance of the clone runs."""
+    cib = config.cib
+    for colocation in cib.constraints("rsc_colocation"):
+        is_mandatory = score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY and colocation.get("rsc-role").lower() in ANY_ROLE
+        for unit, with_unit in cib.dependencies(colocation) if is_mandatory else ():
+            if unit in cib.clones and with_unit in cib.primitives_in.keys() - cib.clones.keys() and cib.meta_of(
+                    cib.clones[unit]).get("clone-max", ("", ""))[0] != "1":
+                yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} may run only where {with_unit} runs, so only one instance starts. Reverse the colocation")
+
+
+@cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
+def order_one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An order after storage is not symmetrical, so the storage may stop before the resources that use it."""
+    cib = config.cib
+    orders = cib.constraints("rsc_order")
+    stop_orders = {(cib.top_level_id_of(order.get("first")), cib.top_level_id_of(order.get("then"))) for order in orders
+             if {"stop", "demote"} & {order.get("first-action"), order.get("then-action")}}
+    for order in orders:
+        if is_true({"symmetrical": (order.get("symmetrical"), "")}, "symmetrical", True) or order.get(
+                "kind", "Mandatory").lower() != "mandatory" or order.get("first-action") in ("stop", "demote"):
+            continue
+        for then, first in cib.dependencies(order):
+            if is_storage(cib, first) and (then, first) not in stop_orders:
+                yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: symmetrical is off: {first} may stop before {then}, which uses it")
+                break
+
+
+@cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
+def order_of_no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """An order after a promotion has no then-action, so it does not delay the start of the dependent resource.
+
+    In ``order o ms:promote fs`` the then-action defaults to promote, and ``fs`` is never promoted.
+    """
+    cib = config.cib
+    for order in cib.constraints("rsc_order"):
+        action, then = order.get("first-action").lower(), cib.top_level_id_of(order.get("then"))
+        if action in ("promote", "demote") and then in cib.primitives_in and not order.get("then-action") and not \
+                cib.is_promotable(then) and order.get("kind", "Mandatory").lower() != "optional":
+            yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: {order.get('then')} has no action, so it defaults to {action}, which {order.get('then')} never does: the order has no effect, and {order.get('then')} starts before {order.get('first')} is promoted. Add :start")
+
+
+@cib_rule("order-against-colocation", "Pacemaker Explained, constraints: a dependent resource starts later",
+          SHOWN_BY_TAKEOVER)
+def order_against_colocation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A file system or other local resource starts after a resource that is colocated with it."""
+    cib = config.cib
+    colocated = {pair for colocation in cib.constraints("rsc_colocation") if score_or_zero(colocation.get("score", "INFINITY")) > 0
+              for pair in cib.dependencies(colocation)}
+    needed = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
+    for order in cib.constraints("rsc_order"):
+        for then, first in cib.dependencies(order):
+            if first in cib.clones and then not in cib.clones:
+                continue  # clone-follows-one reports this
+            if (first, then) in colocated and (then, first) not in colocated and is_node_local(cib, then) and not is_node_local(
+                    cib, first) and (first, then) not in needed and not cib.is_promotable(first) and not any(
+                        re.search("clvm|dlm|lock|multipath|iscsi", member.type) for member in cib.primitives_in.get(first, ())):
+                yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: {then} starts after {first}, but {first} is colocated with {then}: the order is the wrong way round, so {first} starts without it")
+                break

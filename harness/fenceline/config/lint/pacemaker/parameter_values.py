@@ -1,0 +1,29 @@
+"""A rule for resource parameters that accept only certain values."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from fenceline.config.formats.cib.values import BOOLEANS
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
+from fenceline.config.source.source_config import SourceConfig
+
+#: The valid values for each (agent, parameter).
+_PARAMETER_VALUES = {**{(type_, word): BOOLEANS for type_ in ("SAPHana", "SAPHanaController")
+              for word in ("AUTOMATED_REGISTER", "PREFER_SITE_TAKEOVER")},
+           **{("SAPInstance", word): BOOLEANS for word in ("IS_ERS", "AUTOMATIC_RECOVER")},
+           ("pgsql", "rep_mode"): ("none", "async", "sync", "slave"), ("portblock", "action"): ("block", "unblock"),
+           ("portblock", "protocol"): ("tcp", "udp"),
+           ("iSCSITarget", "implementation"): ("iet", "tgt", "lio", "lio-t", "scst"),
+           ("iSCSILogicalUnit", "implementation"): ("iet", "tgt", "lio", "lio-t", "scst"),
+           ("SAPDatabase", "DBTYPE"): ("ADA", "DB6", "ORA", "SYB", "HDB"),
+           ("VirtualDomain", "migration_transport"): ("ssh", "tls", "tcp", "unix", "ext", "xenmigr")}
+
+
+@cib_rule("agent-refuses", "the agent's metadata", SHOWN_BY_POWER_LOSS)
+def check_parameter_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A resource parameter has a value that its agent rejects."""
+    for resource in config.cib.resources:
+        for (type_, parameter), allowed in _PARAMETER_VALUES.items():
+            if resource.type == type_ and resource.value(parameter) and resource.value(parameter).lower() not in map(str.lower, allowed):
+                yield diagnostic_at(resource.parameters[parameter][1], message=f"{resource.id}: {parameter} is {resource.value(parameter)}, but must be one of {', '.join(allowed)}: the resource does not start")

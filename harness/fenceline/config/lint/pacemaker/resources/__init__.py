@@ -1,0 +1,1 @@
+"""Rules for Pacemaker's resources: their operations, parameters and files."""

@@ -1,0 +1,1 @@
+"""Rules for storage: LVM, multipath, RAID, mounts and NFS."""

@@ -1,0 +1,66 @@
+"""Rules for the ports on which applications listen."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import combinations
+
+from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
+from fenceline.config.source.line_files import read_ini
+from fenceline.config.source.source_config import SourceConfig
+
+_ADDRESS = r"(?:([\w.*-]*|\[\S*\]):)?"
+#: Patterns for (agent, file name, required content of the file, line that gives the address and the port).
+_LISTENERS = (
+    (r"nginx", r".*", r"(?m)^\s*server\s*\{", rf"\s*listen\s+{_ADDRESS}(\d+)\b(?!.*\b(?:udp|quic)\b)"),
+    (r"apache2?|httpd", r".*", r"", rf"\s*Listen\s+{_ADDRESS}(\d+)\b"),
+    (r"haproxy", r"haproxy.*", r"", rf"\s*bind\s+{_ADDRESS}(\d+)\b"),
+    (r"tomcat[\d.]*", r"server\.xml", r"", r"\s*<(?:Connector|Server)\b()[^>]*\bport=\"(\d+)\""),
+    (r"pgsql|postgresql.*", r"postgresql.*\.conf", r"", r"()port\s*=\s*(\d+)"),
+    (r"mysqld?|mariadb", r".*\.cnf", r"(?m)^\[(?:mysqld|mariadb|server)\]", r"()port\s*=\s*(\d+)"),
+    (r"redis(-server)?", r"redis.*\.conf", r"", r"()port\s+(\d+)"),
+    (r"squid", r"squid.*\.conf", r"", rf"\s*http_port\s+{_ADDRESS}(\d+)\b"),
+    (r"vsftpd", r"vsftpd.*\.conf", r"", r"()listen_port\s*=\s*(\d+)"),
+)
+_WILDCARD_ADDRESSES = ("", "*", "0.0.0.0", None)
+
+
+@cib_rule("port-twice", "bind(2): EADDRINUSE", SHOWN_BY_POWER_LOSS)
+def port_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """Two services that can share a node listen on the same port, or one service uses a port twice."""
+    sockets = []
+    for agent, file_name, required_content, listen_line in _LISTENERS:
+        resources = [resource for resource in config.cib.resources if re.fullmatch(agent, resource.type.removesuffix(".service"))]
+        for file in config.service_files if len(resources) == 1 else ():
+            # The port in a client section is not one to listen on. Blank the section, but keep the line numbers.
+            text = re.sub(r"(?ms)^\[(?:client|mysql)\b.*?(?=^\[|\Z)", lambda match: "\n" * match[0].count("\n"),
+                          file.source.text)
+            if re.fullmatch(file_name, file.basename) and re.search(required_content, text):
+                sockets += [(resources[0], match[1], match[2], file.source.at(number))
+                          for number, line in enumerate(text.splitlines(), 1)
+                          if (match := re.match(listen_line, line)) and match[2] != "0"]
+    for (first, first_address, first_port, first_location), (second, second_address, second_port, second_location) in combinations(sockets, 2):
+        addresses_overlap = first_address == second_address or first_address in _WILDCARD_ADDRESSES or second_address in _WILDCARD_ADDRESSES
+        # The virtual hosts of one server share a port, and each node has its own copy of a file.
+        if first_port == second_port and addresses_overlap and (may_share_node(config.cib, first, second) if first is not second else (
+                first.type.startswith("tomcat") and first_location.rpartition(":")[0] == second_location.rpartition(":")[0])):
+            yield diagnostic_at(second_location, first_location, message=f"{second.id} and {first.id} both listen on port {first_port}: when they share a node, the second one does not start" if first is not second else
+                     f"{first.id} listens on port {first_port} twice: it does not start completely")
+
+
+@rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
+def nobody_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+    """A port range is empty, or vsftpd is configured for an inetd that does not exist."""
+    for file in config.service_files:
+        settings = read_ini(file).options
+        for (section, key), (value, location) in settings.items():
+            maximum, maximum_location = settings.get((section, key.replace("min", "max", 1)), ("", ""))
+            if re.search("min.*port|port.*min", key) and value.isdigit() and maximum.isdigit() and 0 < int(maximum) < int(
+                    value):
+                yield diagnostic_at(location, maximum_location, message=f"{key} is {value}, but the maximum is {maximum}: the port range is empty")
+        value, location = settings.get(("", "listen"), ("", ""))
+        if "vsftpd" in file.basename and value.upper() == "NO" and settings.get(("", "listen_ipv6"), ("", ""))[
+                0].upper() != "YES" and not any("inetd" in other_file.name for other_file in config.service_files):
+            yield diagnostic_at(location, message="listen and listen_ipv6 are both off: vsftpd expects to be started by inetd and exits at once")
