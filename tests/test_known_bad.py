@@ -37,5 +37,5 @@ def test_every_planted_defect_is_caught_and_no_twin_raises_an_alarm(tmp_path):
     text = matrix_text(rows)
     print(text)
     assert done.returncode == 0, f"{done.stdout[-4000:]}\n{text}"
-    assert all(row.is_right for row in rows), text
-    assert sum(row.runs for row in rows if not row.is_bad) >= LEAST_TWIN_RUNS, text
+    assert all(row.is_correct for row in rows), text
+    assert sum(row.runs for row in rows if not row.has_defect) >= LEAST_TWIN_RUNS, text

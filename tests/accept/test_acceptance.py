@@ -18,7 +18,7 @@ from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event
 from fenceline.model.load import dump_topology
 from fenceline.model.verdict import Verdict
-from fenceline.report.acceptance import Row, sentence
+from fenceline.report.acceptance import Row, summary_sentence
 from tests.accept.clusters import CLEAN
 from tests.clocks import eventually
 from tests.reports import sample
@@ -47,13 +47,13 @@ def run_folder(base, scenario, events=None):
 
 def test_the_report_has_the_verdict_the_table_what_broke_and_who_is_to_blame(project):
     base = project / "reports" / "a"
-    run_folder(base, "The node that serves loses its power")
+    run_folder(base, "The active node loses power")
     found = acceptance.write_report(project, base, expected=1)
     page = found.page.read_text()
-    assert found.sentence in page.replace("&#39;", "'")
+    assert found.summary in page.replace("&#39;", "'")
     assert "pacemaker" in page and "2.1.5" in page
     assert "crm.txt:19" in page and "cli-ban-g-on-two" in page
-    assert "Stood in for" in page and "The node that serves loses its power" in page
+    assert "Stood in for" in page and "The active node loses power" in page
     assert "<script" not in page and "http://" not in page.replace("http://www.w3.org", "")
     assert not found.accepted  # a mistake is in the text
 
@@ -84,7 +84,7 @@ def test_the_clusters_end_with_whoever_ends_the_acceptance(project, tmp_path):
 def test_a_project_without_runs_is_not_accepted(project):
     found = acceptance.write_report(project, project / "reports" / "none")
     assert not found.accepted and not found.is_decided
-    assert found.sentence == "pair was not tried: no scenario was run; 1 mistake can be seen in its text."
+    assert found.summary == "pair was not tried: no scenario was run; 1 mistake can be seen in its text."
 
 
 def row(verdict, outage=None, name="The node hangs", expected=False):
@@ -104,7 +104,7 @@ def row(verdict, outage=None, name="The node hangs", expected=False):
     ([row(Verdict.PASS)], 1, 2, "survived all 1 scenarios, no client lost anything; but 2 mistakes"),
 ])
 def test_the_verdict_is_one_sentence(rows, planned, findings, words):
-    assert words in sentence("pair", rows, planned, findings, 45.0)
+    assert words in summary_sentence("pair", rows, planned, findings, 45.0)
 
 
 def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
@@ -147,12 +147,12 @@ def test_a_run_that_is_no_whole_run_is_left_out(project):
     base = project / "reports" / "a"
     (base / "runs" / "half").mkdir(parents=True)
     (base / "runs" / "half" / "events.jsonl").write_text("{")
-    assert acceptance.write_report(project, base).sentence.startswith("pair was not tried")
+    assert acceptance.write_report(project, base).summary.startswith("pair was not tried")
 
 
 def test_what_was_judged_is_what_the_report_says(project):
     base = project / "reports" / "a"
-    folder = run_folder(base, "The node that serves hangs")
+    folder = run_folder(base, "The active node hangs")
     from fenceline.judge import judge_folder
     verdict = json.loads(judgement_to_json(judge_folder(folder)))["verdict"]
     page = acceptance.write_report(project, base, expected=1).page.read_text()

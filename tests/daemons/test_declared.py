@@ -14,7 +14,7 @@ from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import make_key
 from fenceline.model.common_impacts import services_on
 from fenceline.model.load import load_topology, parse_topology
-from fenceline.report.lanes import watched
+from fenceline.report.drawing.lanes import resource_lanes
 from tests.model.sample import raw
 from tests.stacks.test_cib import changed, cib, pairs, primitive
 
@@ -105,5 +105,5 @@ def test_every_disk_and_every_address_is_watched():
     assert told["mountpoints"] == ["/srv/www", "/srv/more"]
     assert told["addresses"] == ["192.168.98.244", "192.168.98.245"]
     assert services_on(topology, "more") == {"web"}
-    seen = {(kind, value) for kind, _, value, _ in watched([], topology)}
+    seen = {(kind, value) for kind, _, value, _ in resource_lanes([], topology)}
     assert {("mount", "/srv/more"), ("address", "192.168.98.245")} <= seen

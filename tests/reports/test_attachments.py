@@ -92,12 +92,12 @@ def failed() -> Judgement:
 def test_of_a_huge_console_only_the_end_is_attached(tmp_path, seen):
     console = tmp_path / "rs-01.log"
     console.write_text("".join(f"line {number:05d}\n" for number in range(10000)))
-    run = attachments._Run(tmp_path)
+    run = attachments._RunAttachments(tmp_path)
     attachments._attach_file(run, console, "console", attachments.AttachmentType.TEXT, 3000)
     assert seen["console (end)"].endswith(b"line 09998\nline 09999\n")
     assert b"of 110000 bytes" in seen["console (end)"] and str(console).encode() in seen["console (end)"]
     assert b"line 09000" not in seen["console (end)"] and len(seen["console (end)"]) < 3200
-    assert run.left == attachments.BUDGET - len(seen["console (end)"])
+    assert run.left == attachments.BUDGET_BYTES - len(seen["console (end)"])
 
 
 @pytest.mark.parametrize("size", [10, 10**4, 3 * 10**6])
@@ -111,7 +111,7 @@ def test_a_run_takes_up_no_more_than_its_share(run_folder, seen, size):
         file.write(Event(10**12, "guest", "rs-01", "log", {"line": "x" * 90}).to_json() * (size // 100) + "\n")
         file.write((Event(10**12, "guest", "rs-01", "log", {"line": "y" * 90}).to_json() + "\n") * (size // 100))
     attachments.attach_run_files(run_folder, failed())
-    assert sum(map(len, seen.values())) < attachments.BUDGET + 8000
+    assert sum(map(len, seen.values())) < attachments.BUDGET_BYTES + 8000
     assert {"verdict and checks", "verdict.json", "events"} <= set(seen)
     logs = [name for name in seen if name.startswith(("consoles/", "logs/"))]
     assert len(logs) == 5  # each has its share
@@ -135,7 +135,7 @@ def test_answers_are_told_where_they_become_others(tmp_path, seen):
     events += [Event(200, "machine", "rs-01", "power.off", {"why": "fence"}), Event(201, "guest", "rs-02", "tick")]
     events += [reply(300 + number, True, "rs-02") for number in range(100)]
     (tmp_path / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in events) + "half a li")
-    attachments._attach_events(attachments._Run(tmp_path))
+    attachments._attach_events(attachments._RunAttachments(tmp_path))
     note, *lines = seen["events"].decode().splitlines()
     assert [json.loads(line)["t_ns"] for line in lines[:-1]] == [0, 100, 200, 300] and lines[-1] == "half a li"
     assert "the last 5 of 5 events that tell something, of 303" in note

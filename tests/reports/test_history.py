@@ -44,7 +44,7 @@ def test_a_run_is_remembered_once(tmp_path):
     with history.opened(tmp_path / "h.sqlite") as db:
         assert history.record_run(db, folder)
         assert not history.record_run(db, folder)
-        assert history.gather(db, tmp_path / "runs") == 0
+        assert history.record_new_runs(db, tmp_path / "runs") == 0
         run, = history.runs(db)
     assert (run.series.topology, run.series.scenario, run.series.driver) == ("web", "Power-off", "uml")
     assert (run.outage, run.verdict, run.host, run.versions) == (
@@ -68,7 +68,7 @@ def test_what_is_no_run(tmp_path, missing):
     with history.opened(tmp_path / "h.sqlite") as db:
         with pytest.raises(history.NoRunFolder, match="not a finished run"):
             history.record_run(db, folder)
-        assert history.gather(db, tmp_path) == 0
+        assert history.record_new_runs(db, tmp_path) == 0
 
 
 def test_what_is_no_history(tmp_path):

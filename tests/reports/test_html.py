@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.model.load import dump_topology
-from fenceline.report.html import write_run_page
+from fenceline.report.run_page import write_run_page
 from tests.reports import sample
 from tests.reports.sample import event
 

@@ -11,7 +11,7 @@ import pytest
 
 from fenceline.config.adopt import acceptance
 from fenceline.report.history_page import history_page
-from fenceline.report.html import write_run_page
+from fenceline.report.run_page import write_run_page
 from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
 from tests.reports import sample
 from tests.reports.test_history import OLD, make_runs
@@ -39,7 +39,7 @@ def page(request, tmp_path):
         return path
     adopted = request.getfixturevalue("project")
     base = adopted / "reports" / "a"
-    run_folder(base, "The node that serves loses its power")
+    run_folder(base, "The active node loses power")
     return acceptance.write_report(adopted, base, expected=1).page
 
 

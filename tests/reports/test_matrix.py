@@ -34,9 +34,9 @@ def twice() -> Log:
 ])
 def test_a_row(tmp_path, log, tags, answer, is_right):
     row, = matrix([save(tmp_path, "run", log(), *tags)])
-    assert row.is_right is is_right
+    assert row.is_correct is is_right
     assert answer in matrix_text([row])
-    assert row.red.get("single mount", 0) == (answer in ("caught", "FALSE ALARM in 1"))
+    assert row.failures.get("single mount", 0) == (answer in ("caught", "FALSE ALARM in 1"))
 
 
 def test_runs_of_one_scenario_are_one_row_and_broken_ones_none(tmp_path):

@@ -9,10 +9,10 @@ from html.parser import HTMLParser
 import pytest
 
 from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase, Verdict
-from fenceline.report.pages import findings_html, phases_html
+from fenceline.report.pages import results_html, phases_html
 from fenceline.report.tables import (
     closing_text,
-    findings_table_text,
+    results_table_text,
     headline,
     outages_text,
     phases_gap,
@@ -94,15 +94,15 @@ def test_the_headline_is_the_worst_outage():
     endless = replace(sample.web_outage(), end_ns=None, seconds=3.0)
     assert headline(Judgement(Verdict.FAIL, (), (short, endless))).startswith("web did not come back")
     assert headline(Judgement(Verdict.FAIL, (), (short, endless))).endswith("and 1 more outage")
-    assert "not known" in headline(Judgement(Verdict.PASS), client_was_there=False)
+    assert "not known" in headline(Judgement(Verdict.PASS), has_client=False)
 
 
 def test_findings_begin_with_the_verdict_and_give_every_reason():
     judgement = sample.failed()
-    text = findings_table_text(judgement)
+    text = results_table_text(judgement)
     assert text.startswith("FAIL: single mount: /srv/www was mounted on rs-01 and rs-02")
     assert re.search(r"^  PASS +liveness of web +back after 19\.20 s", text, re.MULTILINE)
-    cells = Cells(findings_html(judgement))
+    cells = Cells(results_html(judgement))
     rows = [row for row in cells.rows if row]
     assert [row[:2] for row in rows] == [[str(finding.verdict), finding.check] for finding in judgement.results]
     assert [row[2] for row in rows] == [finding.reason for finding in judgement.results]
@@ -110,22 +110,22 @@ def test_findings_begin_with_the_verdict_and_give_every_reason():
 
 def test_a_run_without_checks_says_so():
     judgement = Judgement(Verdict.BROKEN)
-    assert "no check was made" in findings_table_text(judgement)
-    assert "no check was made" in findings_html(judgement)
+    assert "no check was made" in results_table_text(judgement)
+    assert "no check was made" in results_html(judgement)
 
 
 def test_hostile_text_neither_becomes_markup_nor_moves_the_cursor():
     finding = CheckResult(NASTY, Verdict.FAIL, NASTY)
     bad = Outage(NASTY, 0, 1, 1.0, 0.1, (Phase(NASTY, 1.0, 0.1),), NASTY, NASTY)
     judgement = Judgement(Verdict.FAIL, (finding,), (bad,))
-    for html in (findings_html(judgement), phases_html(judgement)):
+    for html in (results_html(judgement), phases_html(judgement)):
         assert "script" not in Cells(html).tags and "&lt;script&gt;" in html
-    for text in (findings_table_text(judgement), outages_text(judgement)):
+    for text in (results_table_text(judgement), outages_text(judgement)):
         assert "\x1b" not in text
 
 
 def test_long_reasons_are_wrapped_below_each_other():
-    lines = findings_table_text(Judgement(Verdict.FAIL, (CheckResult("c", Verdict.FAIL, "word " * 100),))).splitlines()
+    lines = results_table_text(Judgement(Verdict.FAIL, (CheckResult("c", Verdict.FAIL, "word " * 100),))).splitlines()
     assert all(len(line) <= 110 for line in lines[1:]) and len(lines) > 4
 
 
@@ -133,7 +133,7 @@ def test_a_line_an_outage_names_the_phases_that_took_time_and_counts_what_it_lea
     from fenceline.report.tables import outages_text
     outages = tuple(Outage("web", 0, 1, seconds, 0.02, (Phase("detect", seconds, 0.02), Phase("fence", 0.0, 0.0)),
                            "rs-01", "rs-02") for seconds in (3.0, 1.0, 2.0))
-    text = outages_text(Judgement(Verdict.PASS, (), outages), most=2)
+    text = outages_text(Judgement(Verdict.PASS, (), outages), limit=2)
     assert text.splitlines() == ["web was away for 3.00 s ± 0.02 s (rs-01 → rs-02): detect 3.00",
                                  "web was away for 2.00 s ± 0.02 s (rs-01 → rs-02): detect 2.00", "and 1 shorter"]
     assert outages_text(Judgement(Verdict.PASS, (), ())) == "no outage was seen by the client"
@@ -177,6 +177,6 @@ def test_what_clients_behind_a_router_lost_stands_beside_what_the_others_lost():
     text = outages_text(judgement)
     assert text.splitlines()[1:] == ["web was away for 14.98 s ± 0.31 s for clients behind a router",
                                      "<b> is away, for at least 60.00 s ± 0.25 s for clients behind a router"]
-    assert outages_text(judgement, most=1).splitlines()[1:] == [text.splitlines()[2], "and 1 shorter of theirs"]
+    assert outages_text(judgement, limit=1).splitlines()[1:] == [text.splitlines()[2], "and 1 shorter of theirs"]
     page = phases_html(judgement)
     assert "web was away for 14.98 s" in page and "&lt;b&gt;" in page and "<b>" not in page

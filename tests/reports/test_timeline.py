@@ -11,9 +11,9 @@ import pytest
 
 from fenceline.judge.timeline.outages import PHASES
 from fenceline.model.verdict import CheckResult, Judgement, Phase, Verdict
-from fenceline.report import lanes, palette, timeline
-from fenceline.report.frame import LEFT, RIGHT_EDGE, WIDTH, Frame
-from fenceline.report.svg import clean, fit, text_width, wrap
+from fenceline.report import timeline; from fenceline.report.drawing import palette
+from fenceline.report.drawing.frame import LEFT, RIGHT_EDGE, WIDTH, Frame
+from fenceline.report.drawing.svg import clean, fit, text_width, wrap
 from fenceline.report.timeline import timeline_png, timeline_svg
 from tests.reports import sample
 from tests.reports.sample import SECOND, at, event

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from fenceline.report.trend import LEAST, Sample, trend
+from fenceline.report.trend import MIN_SAMPLES, Sample, trend
 
 
 def test_what_grows_is_found_with_its_slope_in_spite_of_an_outlier():
@@ -44,5 +44,5 @@ def test_what_begins_anew_is_compared_with_its_like_only():
 
 
 def test_too_few_are_no_trend():
-    assert trend([Sample(i, i) for i in range(LEAST - 1)]) is None
+    assert trend([Sample(i, i) for i in range(MIN_SAMPLES - 1)]) is None
     assert trend([Sample(i, i, str(i)) for i in range(50)]) is None  # none has its like

@@ -21,7 +21,7 @@ from fenceline.model.load import TopologyError, load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.guests import parse_line
 from fenceline.report.acceptance import read_row
-from fenceline.report.html import write_run_page
+from fenceline.report.run_page import write_run_page
 from tests.untrusted.inputs import SECRET, write_run, write_topology
 
 PROBE = {"kind": "resource", "agent": "lsb:x", "port": 80, "ask": {"command": "true"}}

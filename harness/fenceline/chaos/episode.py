@@ -109,7 +109,7 @@ class EpisodeRunner:
     def _report(self, context: ScenarioContext, judgement: Judgement, schedule: Schedule, outcome: Outcome) -> None:
         """Write the run's report and add it to the history. An error here must not lose the verdict."""
         from fenceline.report import history
-        from fenceline.report.html import write_run_page
+        from fenceline.report.run_page import write_run_page
         context.progress(f"verdict {judgement.verdict}: {judgement.reason}")
         try:
             write_run_page(context.run.folder)

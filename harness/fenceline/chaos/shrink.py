@@ -17,7 +17,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import default_of, types_of
 from fenceline.model.verdict import Verdict
-from fenceline.report.stats import lower_by_chance, share_interval
+from fenceline.report.stats import fisher_p_lower, share_interval
 
 #: The significance level for "the failure rate is lower".
 _ALPHA = 0.05
@@ -53,7 +53,7 @@ class Rate:
 
     def is_lower(self, other: Rate) -> bool:
         """Return whether this rate is significantly lower than ``other``."""
-        return lower_by_chance(self.failures, self.runs, other.failures, other.runs) < _ALPHA
+        return fisher_p_lower(self.failures, self.runs, other.failures, other.runs) < _ALPHA
 
     def __add__(self, other: Rate) -> Rate:
         return Rate(self.failures + other.failures, self.runs + other.runs)

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import FencelineError, UnreadableOutput
-from fenceline.report.trend import LEAST, Sample, trend
+from fenceline.report.trend import MIN_SAMPLES, Sample, trend
 
 _ALPHA = 0.05
 #: Emulated machines get longer.
@@ -96,7 +96,7 @@ def _trend_text(samples: Sequence[Sample], series_count: int) -> str:
     span = f"{samples[0].value:g} to {samples[-1].value:g}"
     fitted = trend(samples)
     if fitted is None:
-        return f"{span}; {len(samples)} samples are too few for a trend, which needs {LEAST} comparable ones"
+        return f"{span}; {len(samples)} samples are too few for a trend, which needs {MIN_SAMPLES} comparable ones"
     significance = f"n={fitted.n}, p={fitted.p:.2g}"
     if fitted.p * series_count >= _ALPHA:
         return f"{span}; no trend ({significance})"

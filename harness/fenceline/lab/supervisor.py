@@ -195,7 +195,7 @@ class Supervisor:
         if self._judgement is None:
             return
         try:
-            from fenceline.report.html import write_run_page
+            from fenceline.report.run_page import write_run_page
 
             write_run_page(self.run.folder)
         except Exception:

@@ -1,5 +1,4 @@
-"""The acceptance report: one page that an engineer hands to his manager; made of saved runs and of what the adoption
-told. It needs nothing but itself."""
+"""The acceptance report: one self-contained page for a manager, made from saved runs and adoption.json."""
 
 from __future__ import annotations
 
@@ -16,16 +15,22 @@ from fenceline.report.pages import render
 from fenceline.report.tables import worst_failover
 from fenceline.report.timeline import timeline_svg
 
-#: What a verdict means to somebody who did not write the scenario.
-MEANS = {Verdict.PASS: "survived", Verdict.FAIL: "not survived", Verdict.UNKNOWN: "not decided",
+#: Each verdict in words for a reader who did not write the scenario.
+VERDICT_MEANINGS = {Verdict.PASS: "survived", Verdict.FAIL: "not survived", Verdict.UNKNOWN: "not decided",
          Verdict.INVALID: "could not be tried", Verdict.BROKEN: "could not be tried"}
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A scenario: ``outage`` (s) and its bound, None where no client lost anything; whether the scenario said that it
-    is ``expected``, as where no node has power; ``redundancy`` (s) until a standby was there again; ``picture`` is the
-    SVG of a run that was not survived; ``blame`` are lines of the configuration."""
+    """The result of one scenario.
+
+    Attributes:
+        outage: The longest outage in seconds, or None if no client saw one. ``plus_minus`` is its error bound.
+        redundancy: The seconds until a standby was available again.
+        picture: The timeline as SVG, for a run that did not pass.
+        blame: The diagnostics on the configuration that explain a failure.
+        expected: Whether the scenario expects an outage, as when no node has power.
+    """
 
     scenario: str
     verdict: Verdict
@@ -42,15 +47,18 @@ class Row:
 
     @property
     def outage_text(self) -> str:
-        """In the table."""
+        """The outage as the table shows it."""
         if self.outage is None:
             return "none"
         return (f"{self.outage:.2f} ± {self.plus_minus:.2f}" + ("" if self.is_over else ", not over")
                 + (", as expected" if self.expected else ""))
 
 
-def read_row(folder: Path, shows: dict[str, list[dict[str, Any]]]) -> Row | None:
-    """The run in ``folder``; None where it is no whole run."""
+def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row | None:
+    """Return the row for the run in ``folder``, or None if it is not a complete run.
+
+    ``diagnostics`` holds, by scenario name, the diagnostics that the scenario demonstrates.
+    """
     try:
         events, topology = load_run(folder)
         info = read_run_facts(folder)
@@ -64,7 +72,7 @@ def read_row(folder: Path, shows: dict[str, list[dict[str, Any]]]) -> Row | None
     redundancy = (judgement.figures.get("redundancy") or {}).get("restored_s")
     return Row(name, judgement.verdict, judgement.reason, outage, plus_minus, is_over,
                redundancy and (judgement.figures["redundancy"].get("seconds")), str(folder), picture,
-               tuple(shows.get(name, ())) if judgement.verdict is Verdict.FAIL else (), info.get("versions") or {},
+               tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (), info.get("versions") or {},
                any(event.kind == "expect" and "outage" in event.data for event in events))
 
 
@@ -75,37 +83,36 @@ def _worst(judgement: Judgement) -> tuple[float | None, float, bool]:
     return worst.seconds, worst.plus_minus, worst.end_ns is not None
 
 
-def sentence(name: str, rows: Sequence[Row], planned: int, findings: int, budget: float) -> str:
-    """The verdict in one sentence."""
+def summary_sentence(name: str, rows: Sequence[Row], planned: int, mistakes: int, budget: float) -> str:
+    """Summarise the acceptance result in one sentence."""
     failed = [row for row in rows if row.verdict is Verdict.FAIL]
-    open_ = [row for row in rows if row.verdict not in (Verdict.PASS, Verdict.FAIL)]
+    undecided = [row for row in rows if row.verdict not in (Verdict.PASS, Verdict.FAIL)]
     missing = max(0, planned - len(rows))
-    told = f"{findings} mistake{'s' * (findings != 1)} can be seen in its text" if findings else (
-        "no mistake can be seen in its text")
+    lint_summary = f"{mistakes} mistake{'s' * (mistakes != 1)} can be seen in its configuration" if mistakes else (
+        "no mistake can be seen in its configuration")
     if not rows:
-        return f"{name} was not tried: no scenario was run; {told}."
+        return f"{name} was not tried: no scenario was run; {lint_summary}."
     if failed:
         first = failed[0].scenario[:1].lower() + failed[0].scenario[1:]
         return (f"{name} does not survive what it must: {len(failed)} of {len(rows)} scenarios were not survived, "
-                f"first of all: {first}; {told}.")
-    if open_ or missing:
-        lost = " and ".join(filter(None, (
-            f"{len(open_)} of {len(rows)} scenarios did not come to an answer" if open_ else "",
+                f"first of all: {first}; {lint_summary}.")
+    if undecided or missing:
+        gaps = " and ".join(filter(None, (
+            f"{len(undecided)} of {len(rows)} scenarios were not decided" if undecided else "",
             f"{missing} of {planned} were not run" if missing else "")))
-        survived = len(rows) - len(open_)
+        survived = len(rows) - len(undecided)
         others = f"the other {survived} were survived; " if survived else ""
-        return f"{name} is not accepted yet: {lost}; {others}{told}."
+        return f"{name} is not accepted yet: {gaps}; {others}{lint_summary}."
     times = [row.outage for row in rows if row.outage is not None and not row.expected]
-    worst = f"the longest outage was {max(times):.1f} s of {budget:g} s" if times else "no client lost anything"
-    if findings:
-        return (f"{name} survived all {len(rows)} scenarios, {worst}; but {told}, which these scenarios did not bring "
-                "to light.")
-    return f"{name} survives what it must: all {len(rows)} scenarios were survived, {worst}, and {told}."
+    worst = f"the longest outage was {max(times):.1f} s of {budget:g} s" if times else "no client saw an outage"
+    if mistakes:
+        return (f"{name} survived all {len(rows)} scenarios, {worst}; but {lint_summary}, which these scenarios did not reveal.")
+    return f"{name} survives what it must: all {len(rows)} scenarios were survived, {worst}, and {lint_summary}."
 
 
-def acceptance_page(told: dict[str, Any], rows: Sequence[Row], planned: int, base: Path) -> str:
-    """The page; ``told`` is adoption.json, ``base`` the folder that it will lie in, for its links."""
-    mistakes = [one for one in told["findings"] if not one["remark"]]
+def acceptance_page(adoption: dict[str, Any], rows: Sequence[Row], planned: int, base: Path) -> str:
+    """Return the page. ``adoption`` is the content of adoption.json, and links are relative to the folder ``base``."""
+    mistakes = [diagnostic for diagnostic in adoption["findings"] if not diagnostic["remark"]]
     failed = any(row.verdict is Verdict.FAIL for row in rows)
     accepted = bool(rows) and len(rows) >= planned and all(row.verdict is Verdict.PASS for row in rows)
     verdict = Verdict.FAIL if failed else Verdict.PASS if accepted and not mistakes else Verdict.UNKNOWN
@@ -113,11 +120,11 @@ def acceptance_page(told: dict[str, Any], rows: Sequence[Row], planned: int, bas
     for row in rows:
         versions |= row.versions
     return render(
-        "acceptance.html.j2", name=told["topology"], verdict=verdict, told=told, mistakes=mistakes,
-        sentence=sentence(told["topology"], rows, planned, len(mistakes), told["budget"]),
-        rows=[(row, MEANS[row.verdict], _link(row, base)) for row in rows],
-        broken=[(row, MEANS[row.verdict], _link(row, base)) for row in rows if row.verdict is not Verdict.PASS],
-        remarks=[one for one in told["findings"] if one["remark"]],
+        "acceptance.html.j2", name=adoption["topology"], verdict=verdict, adoption=adoption, mistakes=mistakes,
+        sentence=summary_sentence(adoption["topology"], rows, planned, len(mistakes), adoption["budget"]),
+        rows=[(row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows],
+        broken=[(row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows if row.verdict is not Verdict.PASS],
+        remarks=[diagnostic for diagnostic in adoption["findings"] if diagnostic["remark"]],
         versions=[(name, str(version)) for name, version in sorted(versions.items())])
 
 

@@ -1,10 +1,10 @@
-"""Gherkin in the Allure report: pytest-bdd's hooks on one side, allure-pytest's reporter on the other.
+"""Shows Gherkin scenarios in the Allure report, by connecting pytest-bdd's hooks to allure-pytest's reporter.
 
-Register ``AllureBridge(config)`` as a pytest plugin. Without ``--alluredir`` it does nothing. Whatever goes wrong in
-here is logged and shown at the end of the session; it never changes a test's outcome.
+Register ``AllureBridge(config)`` as a pytest plugin. Without ``--alluredir`` it does nothing. Its own errors are logged
+and shown at the end of the session, and never change a test's outcome.
 
-How a scenario is shown: a broken promise (an AssertionError, or the verdict FAIL) as failed; everything else as
-broken: any error in a Given step or a fixture (the set-up failed), and the verdicts UNKNOWN, INVALID and BROKEN.
+A scenario is shown as failed after an AssertionError or the verdict FAIL. It is shown as broken after an error in a
+Given step or a fixture, and after the verdicts UNKNOWN, INVALID and BROKEN.
 """
 
 from __future__ import annotations
@@ -33,13 +33,15 @@ from fenceline.report.attachments import LOGGER, attach_run_files, is_active
 EXAMPLE = "_pytest_bdd_example"  # pytest-bdd's name for the row of an Examples table
 _TOPOLOGY = re.compile(r'topology "([^"]+)"')
 _SEVERITIES = {str(severity.value) for severity in Severity}
-_STATE = pytest.StashKey["_Running"]()
+_STATE = pytest.StashKey["_ScenarioState"]()
 _JUDGEMENTS: dict[str, Judgement] = {}  # by the uuid of Allure's test result
 
 
 def attach_run(folder: Path, judgement: Judgement) -> None:
-    """Attaches the run in ``folder`` to the current test of the Allure report, and lets ``judgement`` decide whether
-    it is shown as failed or as broken. A no-op without ``--alluredir``; never raises."""
+    """Attach the run in ``folder`` to the current Allure test, and let ``judgement`` decide between failed and broken.
+
+    This does nothing without ``--alluredir``, and never raises.
+    """
     try:
         if not is_active():
             return
@@ -64,16 +66,16 @@ def _current_test() -> TestResult | None:
 
 
 @dataclass
-class _Running:
-    """A scenario in progress: which steps were begun, and the one that runs now as (its uuid, its type)."""
+class _ScenarioState:
+    """The state of a running scenario: the steps that have begun, and the current one as (uuid, type)."""
 
     begun: list[object] = field(default_factory=list)
     current: tuple[str, str] | None = None
     failed_type: str | None = None
 
 
-def _harmless(hook: Callable[..., None]) -> Callable[..., None]:
-    """``hook`` made unable to fail a test: its problem is logged, and shown at the end."""
+def _never_raises(hook: Callable[..., None]) -> Callable[..., None]:
+    """Wrap ``hook`` so that it cannot fail a test. Its error is logged, and shown at the end of the session."""
     @functools.wraps(hook)
     def guarded(self: AllureBridge, *arguments: Any, **named: Any) -> None:
         try:
@@ -85,8 +87,11 @@ def _harmless(hook: Callable[..., None]) -> Callable[..., None]:
 
 
 class AllureBridge:
-    """The pytest plugin. ``concerns`` says which items are shown its way; the others are allure-pytest's own business.
-    ``problems`` are its own failures, one line each."""
+    """The pytest plugin.
+
+    ``concerns`` selects the items that it handles, and allure-pytest handles the rest. ``problems`` holds one line for
+    each of its own errors.
+    """
 
     def __init__(self, config: pytest.Config, concerns: Callable[[pytest.Item], bool] = lambda item: True) -> None:
         self.config = config
@@ -105,12 +110,12 @@ class AllureBridge:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        """Labels every scenario, before allure-pytest selects."""
+        """Label every scenario before allure-pytest selects tests."""
         if self.config.pluginmanager.has_plugin("allure_pytest"):
             for item in items:
                 self._label(item)
 
-    @_harmless
+    @_never_raises
     def _label(self, item: pytest.Item) -> None:
         template = self._template_of(item)
         if template is None:
@@ -127,13 +132,13 @@ class AllureBridge:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # outside of allure-pytest's own, which names the test its way
     def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, None, None]:
-        """Names and describes the scenario, also if its set-up fails."""
+        """Name and describe the scenario, even if its set-up fails."""
         try:
             return (yield)
         finally:
             self._describe(item)
 
-    @_harmless
+    @_never_raises
     def _describe(self, item: pytest.Item) -> None:
         template, reporter = self._template_of(item), self.reporter
         result = reporter.get_test(None) if reporter and template else None
@@ -141,7 +146,7 @@ class AllureBridge:
             return
         row = dict(getattr(getattr(item, "callspec", None), "params", {}).get(EXAMPLE) or {})
         scenario = template.render(row)
-        # rows of one outline must not all bear the same name
+        # The rows of one outline need distinct names.
         distinct = scenario.name != template.name or not row
         result.name = scenario.name if distinct else f"{scenario.name} ({', '.join(map(str, row.values()))})"
         result.description = "\n\n".join(filter(None, [
@@ -154,24 +159,24 @@ class AllureBridge:
         result.parameters += [Parameter(name=name, value=represent(value)) for name, value in values.items()
                               if value is not None]
         if seed is not None:
-            # excluded: with the seed in it, a scenario's history would begin anew in every session
+            # Excluded, because a scenario's history would otherwise start again with every new seed.
             result.parameters.append(Parameter(name="seed", value=represent(seed), excluded=True))
 
     # -- steps -----------------------------------------------------------------------------------------------
 
-    @_harmless
+    @_never_raises
     def pytest_bdd_before_scenario(self, request: pytest.FixtureRequest) -> None:
-        """A scenario begins."""
+        """Start tracking a scenario."""
         if self.concerns(request.node):
-            request.node.stash[_STATE] = _Running()
+            request.node.stash[_STATE] = _ScenarioState()
 
     @pytest.hookimpl(tryfirst=True)
-    @_harmless
+    @_never_raises
     def pytest_bdd_before_step(self, request: pytest.FixtureRequest, step: Any) -> None:
-        """A step begins: what is attached or begun as an ``allure.step`` from now on belongs to it."""
+        """Start a step. Attachments and ``allure.step`` blocks belong to it from now on."""
         self._begin(request.node.stash.get(_STATE, None), step)
 
-    def _begin(self, state: _Running | None, step: Any) -> None:
+    def _begin(self, state: _ScenarioState | None, step: Any) -> None:
         reporter = self.reporter
         if reporter is None or state is None:
             return
@@ -185,25 +190,25 @@ class AllureBridge:
         if step.docstring is not None:
             allure.attach(step.docstring, "text", AttachmentType.TEXT)
 
-    @_harmless
+    @_never_raises
     def pytest_bdd_after_step(self, request: pytest.FixtureRequest) -> None:
-        """A step passed."""
+        """End a step that passed."""
         self._end(request.node.stash.get(_STATE, None), None)
 
-    @_harmless
+    @_never_raises
     def pytest_bdd_step_error(self, request: pytest.FixtureRequest, exception: BaseException) -> None:
-        """A step failed."""
+        """End a step that failed."""
         self._end(request.node.stash.get(_STATE, None), exception)
 
-    @_harmless
+    @_never_raises
     def pytest_bdd_step_func_lookup_error(self, request: pytest.FixtureRequest, step: Any,
                                           exception: BaseException) -> None:
-        """A step that nobody defined is in the report, as broken."""
+        """Report an undefined step as broken."""
         state = request.node.stash.get(_STATE, None)
         self._begin(state, step)
         self._end(state, exception)
 
-    def _end(self, state: _Running | None, error: BaseException | None) -> None:
+    def _end(self, state: _ScenarioState | None, error: BaseException | None) -> None:
         reporter = self.reporter
         if reporter is None or state is None or state.current is None:
             return
@@ -218,13 +223,13 @@ class AllureBridge:
                 status = Status.BROKEN
         reporter.stop_step(uuid, stop=now(), status=status, statusDetails=details)
 
-    @_harmless
+    @_never_raises
     def pytest_bdd_after_scenario(self, request: pytest.FixtureRequest, scenario: Any) -> None:
-        """Closes a step that a skip or an interrupt left open, and shows those that were never reached."""
+        """Close a step that a skip or an interrupt left open, and report the steps that were never reached."""
         state, reporter = request.node.stash.get(_STATE, None), self.reporter
         if state is None or reporter is None:
             return
-        # pytest-bdd calls this in a `finally`: what is being raised is still there to be asked for
+        # pytest-bdd calls this in a `finally` block, so the current exception is still available.
         self._end(state, sys.exc_info()[1])
         for step in scenario.steps:
             if not any(step is begun for begun in state.begun):
@@ -237,12 +242,12 @@ class AllureBridge:
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # outside of allure-pytest's own, which sets the status
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]
                                   ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Corrects the status where the kind of exception says less than the verdict, or than where it was raised."""
+        """Correct the status if the verdict, or the phase that raised, says more than the exception type."""
         report = yield
         self._correct(item, call)
         return report
 
-    @_harmless
+    @_never_raises
     def _correct(self, item: pytest.Item, call: pytest.CallInfo[None]) -> None:
         reporter = self.reporter
         result = reporter.get_test(None) if reporter else None
@@ -256,15 +261,15 @@ class AllureBridge:
         state = item.stash.get(_STATE, None)
         if call.when == "call" and judgement is not None and judgement.verdict is not Verdict.PASS:
             result.status = Status.FAILED if judgement.verdict is Verdict.FAIL else Status.BROKEN
-            _say_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
+            _prepend_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
         elif self._template_of(item) is not None and (
                 call.when == "setup" or (call.when == "call" and state and state.failed_type == "given")):
             result.status = Status.BROKEN
-            _say_reason(result, "the set-up failed")
+            _prepend_reason(result, "the set-up failed")
 
-    @_harmless
+    @_never_raises
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
-        """Says what is missing in the report."""
+        """Report what is missing from the Allure report."""
         if self.problems:
             terminalreporter.section("Allure report is not complete")
             for problem in dict.fromkeys(self.problems):
@@ -272,8 +277,11 @@ class AllureBridge:
 
 
 def severity_of(tags: set[str]) -> str:
-    """Allure's severity from Gherkin tags: a tag with its name (``@blocker``) or ``@severity:NAME``; else critical
-    for ``@smoke``, normal for the rest."""
+    """Return Allure's severity for the Gherkin ``tags``.
+
+    A tag such as ``@blocker`` or ``@severity:blocker`` sets it. Otherwise it is critical for ``@smoke`` and normal for
+    the rest.
+    """
     named = [severity for severity in _SEVERITIES if severity in tags or f"severity:{severity}" in tags]
     order = [str(severity.value) for severity in Severity]
     if named:
@@ -282,7 +290,7 @@ def severity_of(tags: set[str]) -> str:
 
 
 def _scenario_of(item: pytest.Item) -> Any:
-    """The scenario that ``item`` runs; None if it is an ordinary test."""
+    """Return the scenario that ``item`` runs, or None if it is an ordinary test."""
     with suppress(ImportError, TypeError):
         from pytest_bdd.scenario import scenario_wrapper_template_registry
         return scenario_wrapper_template_registry.get(getattr(item, "obj", None))
@@ -293,8 +301,8 @@ def _title(step: Any) -> str:
     return f"{step.keyword} {step.name}".strip()
 
 
-def _say_reason(result: TestResult, reason: str) -> None:
-    """Puts ``reason`` in front of what the test's status says, unless it is there already."""
+def _prepend_reason(result: TestResult, reason: str) -> None:
+    """Prepend ``reason`` to the test's status message, unless the message already contains it."""
     details = result.statusDetails or StatusDetails(message="", trace="")
     if reason not in (details.message or ""):
         details.message = f"{reason}\n\n{details.message or ''}".rstrip()

@@ -1,6 +1,6 @@
-"""Allure's own report as one HTML file, by the npm package ``allure`` where Node is present.
+"""Generates the Allure report as one HTML file with the npm package ``allure``, which needs Node.
 
-The package is installed once, in Fenceline's cache outside of the checkout, in exactly one version.
+A pinned version of the package is installed once, in Fenceline's cache outside the checkout.
 """
 
 from __future__ import annotations
@@ -21,55 +21,57 @@ from fenceline.core.paths import confined
 from fenceline.core.places import cache_dir
 
 VERSION = "3.18.0"
-INSTALL_WITHIN, MAKE_WITHIN = 300, 300  # s
-#: Allure has whoever opens the page counted by somebody on the net.
+INSTALL_TIMEOUT_S, GENERATE_TIMEOUT_S = 300, 300
+#: Allure embeds a tracking script in its page, which is removed.
 _ANALYTICS = re.compile(r'<script async\s+src="https://www\.googletagmanager\.com/[^"]*">\s*</script>')
-RESULTS = "allure-results"  # what pytest's --alluredir is called by custom
+RESULTS = "allure-results"  # the conventional name of pytest's --alluredir
 
 
 class NoAllure(FencelineError):
-    """There can be no Allure report: why, and the way out."""
+    """The Allure report cannot be generated. The message says why, and what to do."""
 
 
 def results_folder(chosen: str | None, base: Path) -> Path:
-    """Where the results of ``pytest --alluredir`` are: ``chosen``, else allure-results here or in ``base``.
+    """Return the folder with the results of ``pytest --alluredir``: ``chosen``, or allure-results here or in ``base``.
 
     Raises:
-        NoAllure: there are none.
+        NoAllure: If there are no results.
     """
-    places = [Path(chosen)] if chosen else [Path(RESULTS), confined(base, RESULTS)]
-    for folder in places:
+    candidates = [Path(chosen)] if chosen else [Path(RESULTS), confined(base, RESULTS)]
+    for folder in candidates:
         if folder.is_dir() and next(folder.glob("*-result.json"), None):
             return folder.absolute()
-    raise NoAllure(f"no Allure results in {' or '.join(map(str, places))}: make some with pytest --alluredir {RESULTS}")
+    raise NoAllure(f"no Allure results in {' or '.join(map(str, candidates))}: create them with pytest --alluredir {RESULTS}")
 
 
 def allure_html(results: Path, target: Path) -> Path:
-    """Makes ``target`` from ``results``; what earlier reports told is kept beside it, for Allure's trends. Links to run
-    folders are made relative to it, so that both can be moved together.
+    """Generate the report ``target`` from ``results``, and return its path.
+
+    The history for Allure's trends is kept next to it. Links to run folders are relative, so that both can be moved
+    together.
 
     Raises:
-        NoAllure: Node is missing, the package can't be installed, or Allure fails.
+        NoAllure: If Node is missing, the package cannot be installed, or Allure fails.
     """
     node = shutil.which("node")
     if node is None:
         raise NoAllure("no Allure report: Node is not installed (apt-get install nodejs npm)")
     history = confined(target.absolute().parent, target.with_suffix(".history.jsonl").name)
-    program = _installed()
+    program = _installed_program()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
-        linked = _linked(results, Path(scratch) / RESULTS, target.absolute().parent)
+        linked = _copy_with_relative_links(results, Path(scratch) / RESULTS, target.absolute().parent)
         _run([node, str(program), "awesome", str(linked), "--single-file", "--output", f"{scratch}/report",
               "--report-name", "Fenceline", "--history-path", str(history)],
-             scratch, MAKE_WITHIN)
-        made = Path(scratch) / "report" / "index.html"
-        if not made.is_file():
-            raise NoAllure(f"no Allure report: allure {VERSION} said that all is well, but wrote no index.html")
-        target.write_text(_ANALYTICS.sub("", made.read_text()))
+             scratch, GENERATE_TIMEOUT_S)
+        page = Path(scratch) / "report" / "index.html"
+        if not page.is_file():
+            raise NoAllure(f"no Allure report: allure {VERSION} reported success, but wrote no index.html")
+        target.write_text(_ANALYTICS.sub("", page.read_text()))
     return target
 
 
-def _linked(results: Path, copy: Path, base: Path) -> Path:
-    """A ``copy`` of ``results`` whose links to files are relative to the folder ``base``."""
+def _copy_with_relative_links(results: Path, copy: Path, base: Path) -> Path:
+    """Copy ``results`` to ``copy``, making the links to files relative to the folder ``base``."""
     copy.mkdir()
     for path in sorted(results.iterdir()):
         if not confined(results, path.name).is_file():
@@ -78,7 +80,7 @@ def _linked(results: Path, copy: Path, base: Path) -> Path:
             shutil.copyfile(path, copy / path.name)  # Allure reads no symbolic links
             continue
         text = path.read_text()
-        with suppress(ValueError):  # what Allure makes of a broken file is Allure's business
+        with suppress(ValueError):  # leave a malformed file for Allure to handle
             result = json.loads(text)
             for link in result.get("links", ()):
                 parts = urlsplit(link.get("url", ""))
@@ -89,8 +91,8 @@ def _linked(results: Path, copy: Path, base: Path) -> Path:
     return copy
 
 
-def _installed() -> Path:
-    """The program in the cache; it is put there by one rename."""
+def _installed_program() -> Path:
+    """Return the path of Allure's program in the cache, installing it atomically if it is missing."""
     home = cache_dir() / f"allure-{VERSION}"
     program = home / "node_modules" / "allure" / "cli.js"
     if program.is_file():
@@ -101,26 +103,26 @@ def _installed() -> Path:
     home.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="allure-", dir=home.parent) as scratch:
         _run([npm, "install", "--no-audit", "--no-fund", "--loglevel=error", "--ignore-scripts", "--prefix", scratch,
-              f"allure@{VERSION}"], scratch, INSTALL_WITHIN)
+              f"allure@{VERSION}"], scratch, INSTALL_TIMEOUT_S)
         try:
             os.rename(scratch, home)
         except OSError:
-            if not program.is_file():  # else another was faster
+            if not program.is_file():  # otherwise another process installed it first
                 raise
         else:
-            Path(scratch).mkdir()  # for the end of ``with``
+            Path(scratch).mkdir()  # so that ``with`` has something to clean up
     if not program.is_file():
         raise NoAllure(f"no Allure report: allure {VERSION} has no {program.relative_to(home)}; remove {home}")
     return program
 
 
-def _run(command: Sequence[str], folder: str, within: float) -> None:
+def _run(command: Sequence[str], folder: str, timeout_s: float) -> None:
     try:
-        done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=within, check=False,
+        process = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=timeout_s, check=False,
                               env={**os.environ, "NO_COLOR": "1", "CI": "true"})
     except (OSError, subprocess.TimeoutExpired) as error:
         raise NoAllure(f"no Allure report: {error}") from error
-    if done.returncode:
-        words = (done.stderr.strip() or done.stdout.strip()).splitlines()
-        raise NoAllure(f"no Allure report: {Path(command[0]).name} failed: {words[-1] if words else done.returncode}",
-                       "\n".join(words[-20:]))
+    if process.returncode:
+        output = (process.stderr.strip() or process.stdout.strip()).splitlines()
+        raise NoAllure(f"no Allure report: {Path(command[0]).name} failed: {output[-1] if output else process.returncode}",
+                       "\n".join(output[-20:]))

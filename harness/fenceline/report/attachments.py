@@ -1,8 +1,8 @@
-"""What of a run goes into the Allure report. Nothing here may fail a test: a file that can't be had is said in the
-report's place for it, and a missing one is left out.
+"""The attachments of a run in the Allure report.
 
-The report is one HTML file with all scenarios in it, so that each may take up only so much (``BUDGET``): the picture
-once, of the event log what tells, of logs the end. The whole of it stays in the run folder, to which there is a link.
+Nothing here may fail a test: an unreadable file is replaced by a note, and a missing one is left out. The report is one
+HTML file with all scenarios, so each run has a size limit (``BUDGET_BYTES``). It gets the picture, the significant
+events and the ends of the logs, and a link to the run folder, which has everything.
 """
 
 from __future__ import annotations
@@ -17,33 +17,35 @@ from allure_commons.types import AttachmentType
 
 from fenceline.model.event import Event
 from fenceline.model.verdict import Judgement, Verdict
-from fenceline.report.pages import findings_html, phases_html
+from fenceline.report.pages import results_html, phases_html
 
 LOGGER = logging.getLogger("fenceline.allure")
-#: Bytes of one run's attachments, all together. In the page they are base64, a third more: 240 runs take less than
-#: 50 MB.
-BUDGET = 150 * 2**10
-#: A picture that is larger (bytes) is left in the run folder: a run of many minutes.
-LARGEST_PICTURE = 90 * 2**10
-#: So much (bytes) of the event log, its end.
-LARGEST_EVENTS = 32 * 2**10
-#: What is longer (bytes) is cut: a ledger that was read back is all its records.
-LONGEST_EVENT = 2000
-#: Less than this (bytes) of a log is of no use to anyone.
-LEAST_LOG = 2 * 2**10
+#: The total size of one run's attachments. Base64 adds a third in the page, so 240 runs take less than 50 MB.
+BUDGET_BYTES = 150 * 2**10
+#: A larger picture, from a run of many minutes, stays in the run folder.
+MAX_PICTURE_BYTES = 90 * 2**10
+#: At most this much of the end of the event log is attached.
+MAX_EVENTS_BYTES = 32 * 2**10
+#: A longer event is truncated. A ledger read, for example, contains all its records.
+MAX_LINE_BYTES = 2000
+#: A smaller piece of a log is not worth attaching.
+MIN_LOG_BYTES = 2 * 2**10
 _RUN_FILES = (("verdict.json", AttachmentType.JSON), ("topology.yaml", AttachmentType.YAML),
               ("run.json", AttachmentType.JSON))
 
 
 def is_active() -> bool:
-    """Whether anyone takes attachments: only if --alluredir was given."""
+    """Return whether Allure accepts attachments, which it does only with --alluredir."""
     return bool(allure_commons.plugin_manager.hook.attach_data.get_hookimpls())
 
 
 def attach_run_files(folder: Path, judgement: Judgement) -> None:
-    """Attaches the run in ``folder`` to the current test, the best for the eye first; on anything but a pass also
-    the ends of the consoles and of the guests' logs. Together they take up no more than ``BUDGET``."""
-    run = _Run(folder)
+    """Attach the run in ``folder`` to the current test, with the summaries first.
+
+    If the run did not pass, also attach the ends of the consoles and guest logs. The total stays within
+    ``BUDGET_BYTES``.
+    """
+    run = _RunAttachments(folder)
     _guarded(_link, folder)
     _guarded(_attach_tables, run, judgement)
     _guarded(_attach_picture, run, judgement)
@@ -53,17 +55,17 @@ def attach_run_files(folder: Path, judgement: Judgement) -> None:
     if judgement.verdict is not Verdict.PASS:
         logs = list(_log_files(folder))
         for number, path in enumerate(logs):
-            # what one leaves of its share is there for the others
+            # Later logs may use what an earlier log leaves of its share.
             share = run.left // (len(logs) - number)
             _guarded(_attach_file, run, path, str(path.relative_to(folder)), AttachmentType.TEXT, share)
 
 
-class _Run:
-    """The folder of a run, and how much (bytes) of its attachments there is still room for."""
+class _RunAttachments:
+    """A run folder, and the number of bytes that are left for its attachments."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.left = BUDGET
+        self.left = BUDGET_BYTES
 
     def attach(self, body: str | bytes, name: str, kind: AttachmentType) -> None:
         body = body.encode() if isinstance(body, str) else body
@@ -75,7 +77,7 @@ def _guarded(attach: object, *arguments: object) -> None:
     try:
         attach(*arguments)  # type: ignore[operator]
     except Exception as error:
-        # the verdict stands whether or not its picture can be drawn; but whoever misses it must learn why
+        # A failed attachment must not change the verdict, but the reader should learn why it is missing.
         LOGGER.warning("%s%r: %s: %s", attach.__name__, arguments[1:2], type(error).__name__, error)
         allure.attach(f"{type(error).__name__}: {error}", "attachment missing", AttachmentType.TEXT)
 
@@ -85,12 +87,12 @@ def _link(folder: Path) -> None:
     allure.dynamic.link((page if page.is_file() else folder).resolve().as_uri(), name=f"run folder {folder.name}")
 
 
-def _attach_tables(run: _Run, judgement: Judgement) -> None:
-    run.attach(findings_html(judgement), "verdict and checks", AttachmentType.HTML)
+def _attach_tables(run: _RunAttachments, judgement: Judgement) -> None:
+    run.attach(results_html(judgement), "verdict and checks", AttachmentType.HTML)
     run.attach(phases_html(judgement), "failover phases", AttachmentType.HTML)
 
 
-def _attach_picture(run: _Run, judgement: Judgement) -> None:
+def _attach_picture(run: _RunAttachments, judgement: Judgement) -> None:
     from fenceline.judge import load_run
     from fenceline.report.timeline import PNG_FILE, SVG_FILE, timeline_svg, write_timeline
     if not (run.folder / "events.jsonl").is_file():
@@ -99,19 +101,19 @@ def _attach_picture(run: _Run, judgement: Judgement) -> None:
     if not picture.is_file():
         write_timeline(run.folder, timeline_svg(*load_run(run.folder), judgement))
     size = picture.stat().st_size
-    if size <= LARGEST_PICTURE:
+    if size <= MAX_PICTURE_BYTES:
         run.attach(picture.read_bytes(), "timeline", AttachmentType.SVG)
     else:
         run.attach(f"{size} bytes: see {picture}, or {PNG_FILE} beside it\n", "timeline (in the run folder)",
                    AttachmentType.TEXT)
 
 
-def _attach_events(run: _Run) -> None:
-    """What tells of the event log: no ticks, and of answers and records only where they became others."""
+def _attach_events(run: _RunAttachments) -> None:
+    """Attach the significant events: no ticks, and replies and writes only when their outcome changes."""
     path = run.folder / "events.jsonl"
     if not path.is_file():
         return
-    told: list[bytes] = []
+    significant: list[bytes] = []
     last: dict[tuple[object, ...], object] = {}
     count = 0
     with path.open("rb") as file:
@@ -120,48 +122,47 @@ def _attach_events(run: _Run) -> None:
             try:
                 event = Event.from_json(line.decode())
             except ValueError:
-                told.append(line)  # a last line that was not finished, or no event: whoever looks wants to see it
+                significant.append(line)  # an incomplete or invalid line is worth showing
                 continue
             if not _is_routine(event, last):
-                told.append(line if len(line) <= LONGEST_EVENT else line[:LONGEST_EVENT] + b"...\n")
+                significant.append(line if len(line) <= MAX_LINE_BYTES else line[:MAX_LINE_BYTES] + b"...\n")
     tail, size = [], 0
-    for line in reversed(told):
+    for line in reversed(significant):
         size += len(line)
-        if size > min(LARGEST_EVENTS, run.left):
+        if size > min(MAX_EVENTS_BYTES, run.left):
             break
         tail.append(line)
-    note = (f"(the last {len(tail)} of {len(told)} events that tell something, of {count}: ticks, and answers like the "
-            f"one before, are left out; all of it: {path})\n")
+    note = (f"(the last {len(tail)} of {len(significant)} significant events, of {count}: ticks and repeated replies are left out; full log: {path})\n")
     run.attach(note.encode() + b"".join(reversed(tail)), "events", AttachmentType.TEXT)
 
 
 def _is_routine(event: Event, last: dict[tuple[object, ...], object]) -> bool:
-    """Whether ``event`` tells nothing that those before it (``last``: what they told) did not."""
+    """Return whether ``event`` adds nothing new. ``last`` holds the latest outcome for each source, and is updated."""
     if event.kind == "tick":
         return True
     if event.kind in ("reply", "append", "write"):
         data = event.data
-        who = (event.kind, data.get("service"), data.get("to"), data.get("lun"))
-        what = (data.get("ok"), event.node)
-        was, last[who] = last.get(who), what
-        return was == what
+        source = (event.kind, data.get("service"), data.get("to"), data.get("lun"))
+        outcome = (data.get("ok"), event.node)
+        previous, last[source] = last.get(source), outcome
+        return previous == outcome
     return False
 
 
-def _attach_file(run: _Run, path: Path, name: str, kind: AttachmentType, most: int | None = None) -> None:
-    """The file ``path``; of one that is longer than ``most`` bytes (by default: than there is room for) the end."""
+def _attach_file(run: _RunAttachments, path: Path, name: str, kind: AttachmentType, max_bytes: int | None = None) -> None:
+    """Attach ``path``, or only its end if it is longer than ``max_bytes`` (by default, the remaining budget)."""
     if not path.is_file():
         return
-    size, most = path.stat().st_size, run.left if most is None else most
-    if size <= most:
+    size, max_bytes = path.stat().st_size, run.left if max_bytes is None else max_bytes
+    if size <= max_bytes:
         run.attach(path.read_bytes(), name, kind)
         return
-    if most < LEAST_LOG:
-        return  # the link leads to it
+    if max_bytes < MIN_LOG_BYTES:
+        return  # it is in the linked run folder
     with path.open("rb") as file:
-        file.seek(size - most)
-        tail = file.read(most).partition(b"\n")[2]
-    note = f"(the last {len(tail)} of {size} bytes; all of it: {path})\n"
+        file.seek(size - max_bytes)
+        tail = file.read(max_bytes).partition(b"\n")[2]
+    note = f"(the last {len(tail)} of {size} bytes; full log: {path})\n"
     run.attach(note.encode() + tail, f"{name} (end)", AttachmentType.TEXT)
 
 

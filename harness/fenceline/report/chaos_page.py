@@ -1,4 +1,4 @@
-"""A night of chaos as one page that needs nothing but itself: findings first."""
+"""The self-contained HTML page of a chaos campaign, with the findings first."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from fenceline.report.untrusted import safe_svg
 
 
 @dataclass(frozen=True)
-class Line:
-    """One episode: what it was, its ``verdict``, its run folder (relative to the page) and its picture as SVG."""
+class EpisodeRow:
+    """One episode on the page. ``href`` is its run folder relative to the page, and ``picture`` its timeline as SVG."""
 
     number: int
     topology: str
@@ -27,8 +27,10 @@ class Line:
 
 
 @dataclass(frozen=True)
-class Row:
-    """A finding: whether it is "new", "known" or "gone", and how often it broke when it was played ``again``."""
+class FindingRow:
+    """One finding on the page. ``state`` is "new", "known" or "gone", and ``again`` says how often reruns reproduced
+    it.
+    """
 
     state: str
     topology: str
@@ -40,22 +42,24 @@ class Row:
     again: str = ""
 
 
-def chaos_page(name: str, rows: Sequence[Row], lines: Sequence[Line], coverage: str, coverage_words: str,
+def chaos_page(name: str, findings: Sequence[FindingRow], episodes: Sequence[EpisodeRow], coverage: str, coverage_text: str,
                times: Sequence[tuple[str, Sequence[float], Sequence[float]]], notes: Sequence[str]) -> str:
-    """The page of the night ``name``. ``times`` are (what, seconds tonight, seconds in earlier nights); ``coverage`` is
-    an SVG picture."""
-    return render("chaos.html.j2", name=name, rows=rows, lines=lines, coverage=coverage, notes=notes,
-                  coverage_words=coverage_words, times=[(what, *map(_words, both)) for what, *both in times])
+    """Return the page of the campaign ``name``.
+
+    ``times`` holds (label, seconds in this campaign, seconds in earlier campaigns). ``coverage`` is an SVG picture, and
+    ``coverage_text`` the same as text.
+    """
+    return render("chaos.html.j2", name=name, findings=findings, episodes=episodes, coverage=coverage, notes=notes,
+                  coverage_text=coverage_text, times=[(label, *map(_distribution_text, samples)) for label, *samples in times])
 
 
-def _words(seconds: Sequence[float]) -> str:
+def _distribution_text(seconds: Sequence[float]) -> str:
     if not seconds:
         return "none"
-    known = distribution(list(seconds))
-    return (f"n={known.n}, median {known.median:.2f} s ({known.low:.2f} to {known.high:.2f}), p95 {known.p95:.2f} s, "
-            f"most {known.most:.2f} s")
+    stats = distribution(list(seconds))
+    return (f"n={stats.n}, median {stats.median:.2f} s ({stats.low:.2f} to {stats.high:.2f}), p95 {stats.p95:.2f} s, max {stats.most:.2f} s")
 
 
 def picture_of(folder: Path, number: int) -> str:
-    """The picture in a run ``folder``, with names of its own so that many of them may stand on one page; "" without."""
+    """Return the timeline in the run ``folder``, or "". Its ids get a prefix, so that many can share a page."""
     return safe_svg(folder / "timeline.svg", f"e{number}-")

@@ -1,7 +1,8 @@
-"""Whether failover became slower, from one set of runs to another: by size of the effect and by ranks.
+"""Compares the failover times of two sets of runs, by effect size and by a rank test.
 
-A median that moved says little about five runs; a small p says little about what an operator notices. Slower is what
-is both: very unlikely by chance, and in most pairs of runs, and by more than the measurement's own error.
+A changed median means little for five runs, and a small p-value says little about what an operator notices. So a set
+counts as slower only if the difference is unlikely to be chance, holds for most pairs of runs, and exceeds the
+measurement error.
 """
 
 from __future__ import annotations
@@ -14,18 +15,24 @@ from fenceline.report.history import Figures, Series, by_series
 from fenceline.report.stats import Distribution, cliffs_delta, distribution, rank_test
 
 ALPHA = 0.05
-EFFECT = 0.33  # Cliff's delta from which an effect is usually called medium
-#: s that a median must move by in virtual time, where no figure has an error: less than this is a step of a few system
-#: calls, at 10 us each.
-EXACT = 0.0005
-LEAST_RUNS = 4  # fewer can't reach ALPHA: of 3 and 3 the most extreme order has p = 0.05
+EFFECT = 0.33  # the Cliff's delta from which an effect is usually called medium
+#: The smallest relevant change of a median in virtual time, where figures have no error. A smaller change is only a few
+#: system calls, at 10 us each.
+VIRTUAL_RESOLUTION_S = 0.0005
+MIN_RUNS = 4  # fewer cannot reach ALPHA: with 3 against 3, the most extreme order has p = 0.05
 
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """One scenario in both sets. ``answer`` is slower, faster, same, or too few. ``changed`` says which versions did;
-    ``left_out`` how many runs of each set had other versions than its newest; ``phases`` which parts of the longest
-    outage moved by more than its error: (name, median before, median after), s."""
+    """The comparison of one scenario in two sets of runs.
+
+    Attributes:
+        answer: "slower", "faster", "same" or "too few".
+        changed: The packages whose versions differ.
+        left_out: For each set, the number of runs that were ignored because they had older versions.
+        phases: (name, median before, median after), in seconds, for each phase of the longest outage that changed by
+            more than the error bound.
+    """
 
     series: Series
     before: Distribution | None
@@ -42,36 +49,37 @@ class Comparison:
 
 def compare(before: Iterable[Figures], after: Iterable[Figures], alpha: float = ALPHA,
             effect: float = EFFECT, any_host: bool = False) -> list[Comparison]:
-    """Every scenario that both have on one host (or, with ``any_host``, on any). Only runs that passed and had an
-    outage count, as others have no failover time; and of each set only those with its newest software, as a mixture of
-    two versions tells of neither.
+    """Compare each scenario that both sets ran on the same host, or on any host with ``any_host``.
+
+    Only runs that passed and had an outage count, because other runs have no failover time. Of each set, only the runs
+    with its newest software count, because a mix of versions represents neither.
     """
     old, new = _newest(before, any_host), _newest(after, any_host)
-    found = []
+    comparisons = []
     for series in old:
         if series not in new:
             continue
         (was, left_before), (now, left_after) = old[series], new[series]
-        found.append(replace(_compare(series, was, now, alpha, effect), left_out=(left_before, left_after),
-                             changed=_changed(was[-1].versions, now[-1].versions)))
-    return found
+        comparisons.append(replace(_compare(series, was, now, alpha, effect), left_out=(left_before, left_after),
+                             changed=_changed_versions(was[-1].versions, now[-1].versions)))
+    return comparisons
 
 
-def _newest(found: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:
-    """Per scenario the runs with the software of its last run, and how many others there are."""
-    places: dict[Series, list[Figures]] = {}
-    for runs in by_series(found).values():
-        place = replace(runs[0].series.place, host="") if any_host else runs[0].series.place
-        places.setdefault(place, []).extend(runs)
+def _newest(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[list[Figures], int]]:
+    """Return, for each scenario, the runs with the same software as its last run and the number of other runs."""
+    by_scenario: dict[Series, list[Figures]] = {}
+    for runs in by_series(all_runs).values():
+        key = replace(runs[0].series.without_software, host="") if any_host else runs[0].series.without_software
+        by_scenario.setdefault(key, []).extend(runs)
     chosen = {}
-    for place, runs in places.items():
+    for key, runs in by_scenario.items():
         last = max(runs, key=lambda run: run.begun).series.software
         kept = [run for run in runs if run.series.software == last]
-        chosen[place] = kept, len(runs) - len(kept)
+        chosen[key] = kept, len(runs) - len(kept)
     return chosen
 
 
-def _changed(old: dict[str, object], new: dict[str, object]) -> tuple[str, ...]:
+def _changed_versions(old: dict[str, object], new: dict[str, object]) -> tuple[str, ...]:
     return tuple(f"{name} {old[name]} -> {new[name]}" for name in sorted(old.keys() & new.keys())
                  if name != "image" and old[name] != new[name])
 
@@ -79,54 +87,54 @@ def _changed(old: dict[str, object], new: dict[str, object]) -> tuple[str, ...]:
 def _compare(series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float) -> Comparison:
     was, now = _passed(old), _passed(new)
     failed = sum(run.verdict != "PASS" for run in old), sum(run.verdict != "PASS" for run in new)
-    one, other = [run.outage for run in was], [run.outage for run in now]
-    first = distribution(one) if one else None
-    second = distribution(other) if other else None
-    if len(one) < LEAST_RUNS or len(other) < LEAST_RUNS:
-        return Comparison(series, first, second, cliffs_delta(one, other) if one and other else 0.0, 1.0, "too few",
+    old_times, new_times = [run.outage for run in was], [run.outage for run in now]
+    first = distribution(old_times) if old_times else None
+    second = distribution(new_times) if new_times else None
+    if len(old_times) < MIN_RUNS or len(new_times) < MIN_RUNS:
+        return Comparison(series, first, second, cliffs_delta(old_times, new_times) if old_times and new_times else 0.0, 1.0, "too few",
                           *failed)
-    delta, slower, faster = cliffs_delta(one, other), rank_test(one, other), rank_test(other, one)
-    bound = EXACT if series.is_virtual else max(run.plus_minus for run in (*was, *now))
-    noticed = abs(second.median - first.median) > bound
+    delta, p_slower, p_faster = cliffs_delta(old_times, new_times), rank_test(old_times, new_times), rank_test(new_times, old_times)
+    error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(run.plus_minus for run in (*was, *now))
+    exceeds_error = abs(second.median - first.median) > error_s
     answer = "same"
-    if noticed and slower < alpha and delta >= effect:
+    if exceeds_error and p_slower < alpha and delta >= effect:
         answer = "slower"
-    elif noticed and faster < alpha and delta <= -effect:
+    elif exceeds_error and p_faster < alpha and delta <= -effect:
         answer = "faster"
-    phases = _moved(was, now, bound) if answer != "same" else ()
-    return Comparison(series, first, second, delta, slower, answer, *failed, phases=phases)
+    phases = _changed_phases(was, now, error_s) if answer != "same" else ()
+    return Comparison(series, first, second, delta, p_slower, answer, *failed, phases=phases)
 
 
-def _moved(was: list[Figures], now: list[Figures], bound: float) -> tuple[tuple[str, float, float], ...]:
-    """The phases whose median moved by more than ``bound`` s; one that a run did not have took it no time."""
+def _changed_phases(was: list[Figures], now: list[Figures], error_s: float) -> tuple[tuple[str, float, float], ...]:
+    """Return the phases whose median changed by more than ``error_s``. A missing phase counts as zero seconds."""
     names = dict.fromkeys(name for run in (*was, *now) for name, _ in run.phases)
     medians = [{name: median(dict(run.phases).get(name, 0.0) for run in runs) for name in names} for runs in (was, now)]
     return tuple((name, before, medians[1][name]) for name, before in medians[0].items()
-                 if abs(medians[1][name] - before) > bound)
+                 if abs(medians[1][name] - before) > error_s)
 
 
-def _passed(found: list[Figures]) -> list[Figures]:
-    return [run for run in found if run.failover is not None]
+def _passed(all_runs: list[Figures]) -> list[Figures]:
+    return [run for run in all_runs if run.failover is not None]
 
 
-def comparison_text(found: list[Comparison]) -> str:
-    """A table for the terminal."""
+def comparison_text(comparisons: list[Comparison]) -> str:
+    """Format ``comparisons`` as a table for the terminal."""
     lines = [f"{'':8} {'before (s)':>22} {'after (s)':>22} {'delta':>6} {'p':>7}  scenario"]
-    for one in found:
-        digits = 4 if one.series.is_virtual else 2
-        before, after = _words(one.before, digits), _words(one.after, digits)
-        lines.append(f"{one.answer:8} {before:>22} {after:>22} {one.delta:+6.2f} "
-                     f"{one.p_slower:7.4f}  {one.series}"
-                     + (f"; not passed: {one.failed_before} before, {one.failed_after} after"
-                        if one.failed_before or one.failed_after else "")
-                     + (f"; left out, with other versions: {one.left_out[0]} before, {one.left_out[1]} after"
-                        if any(one.left_out) else "")
-                     + "".join(f"; {name}: {was:.{digits}f} -> {now:.{digits}f} s" for name, was, now in one.phases)
-                     + "".join(f"; {change}" for change in one.changed))
+    for comparison in comparisons:
+        digits = 4 if comparison.series.is_virtual else 2
+        before, after = _distribution_text(comparison.before, digits), _distribution_text(comparison.after, digits)
+        lines.append(f"{comparison.answer:8} {before:>22} {after:>22} {comparison.delta:+6.2f} "
+                     f"{comparison.p_slower:7.4f}  {comparison.series}"
+                     + (f"; not passed: {comparison.failed_before} before, {comparison.failed_after} after"
+                        if comparison.failed_before or comparison.failed_after else "")
+                     + (f"; left out, with other versions: {comparison.left_out[0]} before, {comparison.left_out[1]} after"
+                        if any(comparison.left_out) else "")
+                     + "".join(f"; {name}: {was:.{digits}f} -> {now:.{digits}f} s" for name, was, now in comparison.phases)
+                     + "".join(f"; {change}" for change in comparison.changed))
     return "\n".join(lines)
 
 
-def _words(figures: Distribution | None, digits: int) -> str:
+def _distribution_text(figures: Distribution | None, digits: int) -> str:
     if figures is None:
         return "no failover"
     return f"{figures.median:.{digits}f} (p95 {figures.p95:.{digits}f}, n={figures.n})"

@@ -1,4 +1,4 @@
-"""What chaos has hit, and what never: as text and as a picture. Pure: counts in, text and SVG out."""
+"""Chaos coverage as text and as an SVG picture: which faults were injected in which cluster states."""
 
 from __future__ import annotations
 
@@ -6,17 +6,17 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from fenceline.report.palette import DEFINITIONS, GRID, INK, MUTED
-from fenceline.report.svg import Canvas, text_width
+from fenceline.report.drawing.palette import DEFINITIONS, GRID, INK, MUTED
+from fenceline.report.drawing.svg import Canvas, text_width
 
 #: (state, fault, role)
 Triple = tuple[str, str, str]
 _CELL, _ROW, _SIZE = 34.0, 17.0, 11.0
-_FEW = 12  # names a line of the text
+_NAMES_PER_LINE = 12  # fault names per line of text
 
 
 def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence[str]) -> str:
-    """Which of ``states`` and ``faults`` were hit how often, and which never."""
+    """Return a table of how often each of ``states`` was hit, and a list of the ``faults`` that never were."""
     by_state = Counter()
     pairs: set[tuple[str, str]] = set()
     for (state, fault, _), count in hits.items():
@@ -28,30 +28,29 @@ def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence
              "", f"{'state':<16}{'hits':>7}{'faults':>8}  roles"]
     for state in states:
         roles = Counter()
-        for (where, _, role), count in hits.items():
-            if where == state:
+        for (hit_state, _, role), count in hits.items():
+            if hit_state == state:
                 roles[role] += count
-        told = ", ".join(f"{role} {count}" for role, count in roles.most_common())
-        lines.append(f"{state:<16}{by_state[state]:>7}{sum(where == state for where, _ in pairs):>8}  {told or '-'}")
+        role_counts = ", ".join(f"{role} {count}" for role, count in roles.most_common())
+        lines.append(f"{state:<16}{by_state[state]:>7}{sum(hit_state == state for hit_state, _ in pairs):>8}  {role_counts or '-'}")
     never = [fault for fault in faults if fault not in {fault for _, fault in pairs}]
-    lines += ["", f"never hit, of {len(faults)} faults that may be drawn: {len(never)}"]
-    lines += [f"  {', '.join(never[first:first + _FEW])}" for first in range(0, len(never), _FEW)]
-    only_calm = sorted(fault for fault in faults if {where for where, what in pairs if what == fault} == {"steady"})
-    lines += [f"only ever hit while all was well: {', '.join(only_calm) or 'none'}"]
+    lines += ["", f"never hit, of {len(faults)} faults that can be generated: {len(never)}"]
+    lines += [f"  {', '.join(never[first:first + _NAMES_PER_LINE])}" for first in range(0, len(never), _NAMES_PER_LINE)]
+    only_steady = sorted(fault for fault in faults if {hit_state for hit_state, hit_fault in pairs if hit_fault == fault} == {"steady"})
+    lines += [f"only hit in the steady state: {', '.join(only_steady) or 'none'}"]
     return "\n".join(lines)
 
 
 def coverage_svg(hits: Counter[Triple], states: Sequence[str], faults: Sequence[str]) -> str:
-    """A row a fault, a column a state; the darker, the more often; the number says how often, nothing that it never
-    was. Under the pointer: in which roles."""
+    """Return a heat map with a row for each fault and a column for each state. The tooltips list the roles."""
     canvas = Canvas()
     left = max((text_width(fault, _SIZE) for fault in faults), default=60.0) + 16
     top = max((text_width(state, _SIZE) for state in states), default=60.0) * 0.75 + 40
     counts: Counter[tuple[str, str]] = Counter()
     for (state, fault, _), count in hits.items():
         counts[state, fault] += count
-    most = max(counts.values(), default=1)
-    canvas.text(8, 20, "What chaos has hit: faults by the state that the cluster was in", 14, bold=True)
+    max_count = max(counts.values(), default=1)
+    canvas.text(8, 20, "Chaos coverage: faults by cluster state", 14, bold=True)
     for column, state in enumerate(states):
         x = left + column * _CELL + _CELL / 2
         canvas.text(x, top - 8, state, _SIZE, transform=f"rotate(-45 {x:.1f} {top - 8:.1f})")
@@ -61,22 +60,22 @@ def coverage_svg(hits: Counter[Triple], states: Sequence[str], faults: Sequence[
         canvas.text(left - 8, y + _ROW - 5, fault, _SIZE, anchor="end", fill=INK if is_hit else MUTED)
         for column, state in enumerate(states):
             count = counts[state, fault]
-            share = math.log1p(count) / math.log1p(most)
-            told = ", ".join(f"{role} {number}" for role, number in _roles(hits, state, fault))
+            share = math.log1p(count) / math.log1p(max_count)
+            role_counts = ", ".join(f"{role} {number}" for role, number in _roles(hits, state, fault))
             canvas.rect(left + column * _CELL, y, _CELL - 1, _ROW - 1, _shade(share), stroke=GRID,
-                        tip=f"{fault}, {state}: {told or 'never'}")
+                        tip=f"{fault}, {state}: {role_counts or 'never'}")
             if count:
                 canvas.text(left + column * _CELL + _CELL / 2, y + _ROW - 5, str(count), _SIZE - 1, anchor="middle",
                             fill="#fff" if share > 0.55 else INK)
     return canvas.document(left + len(states) * _CELL + 60, top + len(faults) * _ROW + 16,
-                           "What chaos has hit", DEFINITIONS)
+                           "Chaos coverage", DEFINITIONS)
 
 
 def _roles(hits: Counter[Triple], state: str, fault: str) -> Iterable[tuple[str, int]]:
-    return sorted((role, count) for (where, what, role), count in hits.items() if (where, what) == (state, fault))
+    return sorted((role, count) for (hit_state, hit_fault, role), count in hits.items() if (hit_state, hit_fault) == (state, fault))
 
 
 def _shade(share: float) -> str:
-    """White for nothing to dark blue: it also reads in grey."""
+    """Return a colour from white (0) to dark blue (1), which is also legible in greyscale."""
     red, green, blue = (round(255 + (dark - 255) * share) for dark in (0x1B, 0x3A, 0x57))
     return f"#{red:02x}{green:02x}{blue:02x}"

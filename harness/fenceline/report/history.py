@@ -1,6 +1,7 @@
-"""The figures of all runs, in one SQLite file: what a run folder says, so that nights can be compared.
+"""The figures of all runs in one SQLite file, so that runs can be compared over time.
 
-Keyed by topology, scenario, driver, versions and host. Only run folders are read: a file that was lost is made again.
+Runs are grouped by topology, scenario, driver, versions and host. All data comes from run folders, so a lost file can
+be rebuilt.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from fenceline.model.run_folder import read_run_facts, read_run_file
 from fenceline.model.verdict import Verdict
 
 NAME = "history.sqlite"
-VIRTUAL = "virtual"  # the driver whose times are no host's
+VIRTUAL = "virtual"  # the driver whose times do not depend on the host
 _MAX_SECONDS = 1e10
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS run (
@@ -37,7 +38,7 @@ CREATE INDEX IF NOT EXISTS run_key ON run (topology, scenario, driver, begun);
 
 @dataclass(frozen=True, slots=True)
 class Series:
-    """Runs that are alike, and by what. ``software`` stands for the versions of kernel and packages in the guests."""
+    """A group of comparable runs. ``software`` is a short name for the kernel and package versions in the guests."""
 
     topology: str
     scenario: str
@@ -47,12 +48,12 @@ class Series:
 
     @property
     def is_virtual(self) -> bool:
-        """Whether its times are virtual: no host's, exact, and nothing that others could be compared with."""
+        """Whether the runs used virtual time, which is exact and not comparable with real time."""
         return self.driver == VIRTUAL
 
     @property
-    def place(self) -> Series:
-        """The same without its software: what a newer version can be compared with."""
+    def without_software(self) -> Series:
+        """The same series without its software, for comparisons across versions."""
         return replace(self, software="")
 
     def __str__(self) -> str:
@@ -63,8 +64,11 @@ class Series:
 
 @dataclass(frozen=True, slots=True)
 class Figures:
-    """One run. ``outage`` is its longest, s, 0 without one; ``phases`` those of that outage: (name, s); ``is_over``
-    whether its end was seen: else it is no failover time."""
+    """The figures of one run.
+
+    ``outage`` is the length of its longest outage in seconds, or 0 if it had none. ``phases`` holds (name, seconds) for
+    that outage. ``is_over`` is false if its end was not observed, in which case it is not a failover time.
+    """
 
     series: Series
     begun: str
@@ -80,47 +84,50 @@ class Figures:
 
     @property
     def failover(self) -> float | None:
-        """The failover time (s) of a run that passed; None where it has none."""
+        """The failover time in seconds, or None unless the run passed and had a completed outage."""
         return self.outage if self.verdict == "PASS" and self.outage > 0 and self.is_over else None
 
 
-class _Names:
-    """Short names for versions. Runs that tell the same of all that both tell of have the same software: an image built
-    anew from the same packages, or a package that older runs said nothing of, makes no difference."""
+class _SoftwareNames:
+    """Assigns short names to sets of software versions.
+
+    Two sets get the same name if they agree on every package that both list. So a rebuilt image with the same packages,
+    or a package that older runs did not record, makes no difference.
+    """
 
     def __init__(self) -> None:
         self._known: list[tuple[str, dict[str, Any]]] = []
 
     def of(self, versions: dict[str, Any]) -> str:
-        """The name for ``versions``; "" if they say nothing."""
-        told = {name: version for name, version in versions.items() if name != "image"}
-        if not told:
+        """Return the name for ``versions``, or "" if they list no package."""
+        packages = {name: version for name, version in versions.items() if name != "image"}
+        if not packages:
             return ""
         for name, known in self._known:
-            both = told.keys() & known.keys()
-            if both and all(told[one] == known[one] for one in both):
-                known |= told
+            common = packages.keys() & known.keys()
+            if common and all(packages[package] == known[package] for package in common):
+                known |= packages
                 return name
-        name = hashlib.sha256(json.dumps(told, sort_keys=True).encode()).hexdigest()[:6]
-        self._known.append((name, told))
+        name = hashlib.sha256(json.dumps(packages, sort_keys=True).encode()).hexdigest()[:6]
+        self._known.append((name, packages))
         return name
 
 
 def versions_text(versions: dict[str, Any]) -> str:
-    """``versions`` in words."""
+    """Format ``versions`` as a list of packages and their versions."""
     return ", ".join(f"{name} {version}" for name, version in sorted(versions.items()) if name != "image")
 
 
 class NoRunFolder(ValueError):
-    """Not a finished run: run.json or verdict.json is missing or broken."""
+    """The folder is not a finished run: run.json or verdict.json is missing or invalid."""
 
 
 @contextmanager
 def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
-    """The history in the file ``path``, made if there is none; committed at the end.
+    """Open or create the history file ``path``, and commit when the block ends.
 
     Raises:
-        sqlite3.Error: it is no SQLite file, or can't be written.
+        sqlite3.Error: If the file is not an SQLite database or cannot be written.
     """
     path = Path(path)
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -132,10 +139,10 @@ def opened(path: Path | str) -> Iterator[sqlite3.Connection]:
 
 
 def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
-    """Adds the run in ``folder``; one that is there already is replaced. Returns whether it was new.
+    """Add the run in ``folder``, replacing any earlier record of it. Return whether it was new.
 
     Raises:
-        NoRunFolder: it is none.
+        NoRunFolder: If the folder is not a finished run.
     """
     folder = Path(folder).resolve()
     try:
@@ -149,16 +156,16 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
                info.get("seed"), str(Verdict(verdict["verdict"])), str(verdict["reason"]),
                _seconds(figures["longest_outage_s"]), _seconds(figures["longest_outage_plus_minus_s"]),
                _seconds(figures["seconds"]))
-        outages = [(number, *_timed(outage, "service"), outage["end_ns"] is not None,
-                    json.dumps([_timed(phase, "name") for phase in outage["phases"]], ensure_ascii=False))
+        outages = [(number, *_timing(outage, "service"), outage["end_ns"] is not None,
+                    json.dumps([_timing(phase, "name") for phase in outage["phases"]], ensure_ascii=False))
                    for number, outage in enumerate(verdict["outages"]) if not outage.get("healing")]
         db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(outages, ensure_ascii=False)))  # can it be stored?
     except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError) as error:
         raise NoRunFolder(f"{folder}: not a finished run: {error!r}") from error
-    known = db.execute("DELETE FROM run WHERE folder = ?", (str(folder),)).rowcount
-    made = db.execute(f"INSERT INTO run VALUES (NULL{', ?' * len(row)})", row)
-    db.executemany("INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(made.lastrowid, *one) for one in outages])
-    return not known
+    replaced = db.execute("DELETE FROM run WHERE folder = ?", (str(folder),)).rowcount
+    inserted = db.execute(f"INSERT INTO run VALUES (NULL{', ?' * len(row)})", row)
+    db.executemany("INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *outage_row) for outage_row in outages])
+    return not replaced
 
 
 def _seconds(value: Any) -> float:
@@ -167,13 +174,13 @@ def _seconds(value: Any) -> float:
     return seconds
 
 
-def _timed(item: dict[str, Any], name_key: str) -> tuple[str, float, float]:
+def _timing(item: dict[str, Any], name_key: str) -> tuple[str, float, float]:
     """Return the name, the duration and the error bound of an outage or a phase."""
     return str(item[name_key]), _seconds(item["seconds"]), _seconds(item["plus_minus"])
 
 
-def gather(db: sqlite3.Connection, base: Path | str) -> int:
-    """Adds every finished run below ``base`` that is not there yet; returns how many."""
+def record_new_runs(db: sqlite3.Connection, base: Path | str) -> int:
+    """Add every finished run in ``base`` that is not recorded yet, and return how many were added."""
     known = {row[0] for row in db.execute("SELECT folder FROM run")}
     count = 0
     for verdict in sorted(Path(base).glob("*/verdict.json")):
@@ -182,18 +189,18 @@ def gather(db: sqlite3.Connection, base: Path | str) -> int:
         try:
             count += record_run(db, verdict.parent)
         except NoRunFolder:
-            continue  # one that is being written, or whose harness died: it has no figures
+            continue  # still being written, or its harness died, so it has no figures
     return count
 
 
 def runs(db: sqlite3.Connection) -> list[Figures]:
-    """Every run, the oldest first."""
+    """Return all runs, oldest first."""
     phases, is_over = {}, {}
     for run, raw, finished in db.execute("SELECT run, phases, finished FROM outage ORDER BY run, seconds"):
-        phases[run] = tuple((name, seconds) for name, seconds, _ in json.loads(raw))  # of the longest, the last
+        phases[run] = tuple((name, seconds) for name, seconds, _ in json.loads(raw))  # the longest outage comes last
         is_over[run] = bool(finished)
-    names = _Names()
-    # virtual time is the same on every host
+    names = _SoftwareNames()
+    # Virtual time is the same on every host.
     return [Figures(Series(topology, _with_row(scenario, origin, topology), driver, "" if driver == VIRTUAL else host,
                            names.of(json.loads(versions))), begun, folder, verdict, reason, outage, plus_minus,
                     phases.get(identity, ()), host, json.loads(versions), is_over.get(identity, True))
@@ -203,26 +210,25 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
 
 
 def _with_row(scenario: str, origin: str, topology: str) -> str:
-    """``scenario``, and which row of an outline it is where the topology alone does not tell: ``origin`` is pytest's
-    name of it."""
+    """Return ``scenario`` with its Examples row, unless that is just the topology. ``origin`` is pytest's node id."""
     row = origin.partition("[")[2].removesuffix("]")
     return f"{scenario} [{row}]" if row and row != topology else scenario
 
 
-def by_series(found: Iterable[Figures]) -> dict[Series, list[Figures]]:
-    """The runs of each series, in their order."""
+def by_series(all_runs: Iterable[Figures]) -> dict[Series, list[Figures]]:
+    """Group ``all_runs`` by series, keeping their order."""
     grouped: dict[Series, list[Figures]] = {}
-    for figures in found:
+    for figures in all_runs:
         grouped.setdefault(figures.series, []).append(figures)
     return grouped
 
 
 def load(source: Path | str) -> list[Figures]:
-    """The runs of a history file, or of a folder of run folders.
+    """Return the runs in a history file or in a folder of run folders.
 
     Raises:
-        OSError: there is no such file or folder.
-        ValueError: it is neither.
+        OSError: If there is no such file or folder.
+        ValueError: If ``source`` is neither a history file nor a folder of run folders.
     """
     source = Path(source)
     if (source / "run.json").exists():
@@ -230,7 +236,7 @@ def load(source: Path | str) -> list[Figures]:
     if source.is_dir():
         with closing(sqlite3.connect(":memory:")) as db:
             db.executescript(_SCHEMA)
-            gather(db, source)
+            record_new_runs(db, source)
             return runs(db)
     if not source.exists():
         raise FileNotFoundError(2, "no such history or folder of runs", str(source))

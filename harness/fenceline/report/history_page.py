@@ -1,4 +1,4 @@
-"""The history as one static page: nothing but itself is needed to read it, and it links into the run folders."""
+"""The run history as one self-contained HTML page, with links to the run folders."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from fenceline.report import palette
+from fenceline.report.drawing import palette
 from fenceline.report.history import Figures, Series, by_series, versions_text
 from fenceline.report.pages import render
 from fenceline.report.stats import distribution
@@ -19,49 +19,49 @@ WIDTH, LEFT, RIGHT = 1000, 60, 20
 PLOT_HEIGHT, STACK_HEIGHT = 170, 26
 
 
-def history_page(found: Sequence[Figures], base: Path) -> str:
-    """The page for the runs ``found``, oldest first; links are relative to the folder ``base``."""
-    groups = sorted(by_series(found).items(), key=lambda item: str(item[0]))
-    # what the short names of the software stand for
-    software = {run.series.software: versions_text(run.versions) for run in found if run.series.software}
-    return render("history.html.j2", found=found, counts=Counter(run.verdict for run in found),
+def history_page(all_runs: Sequence[Figures], base: Path) -> str:
+    """Return the page for ``all_runs``, which are sorted oldest first. Links are relative to the folder ``base``."""
+    groups = sorted(by_series(all_runs).items(), key=lambda item: str(item[0]))
+    # The legend for the short software names.
+    software = {run.series.software: versions_text(run.versions) for run in all_runs if run.series.software}
+    return render("history.html.j2", all_runs=all_runs, counts=Counter(run.verdict for run in all_runs),
                   summary=[_summary(series, runs) for series, runs in groups], software=sorted(software.items()),
                   groups=[_section(series, runs, base) for series, runs in groups])
 
 
-def _times(runs: Iterable[Figures]) -> list[float]:
-    """The failover times of the runs that have one."""
+def _failover_times(runs: Iterable[Figures]) -> list[float]:
+    """Return the failover times of the runs that have one."""
     return [run.failover for run in runs if run.failover is not None]
 
 
 def _summary(series: Series, runs: list[Figures]) -> list[str]:
-    values = _times(runs)
+    values = _failover_times(runs)
     figures = ["", "", "", ""]
     if values:
-        known = distribution(values)
-        spread = [f"{known.low:.2f} to {known.high:.2f}", f"{known.p95:.2f}"] if known.n > 1 else ["", ""]
-        figures = [f"{known.median:.2f}", *spread, f"{known.most:.2f}"]
+        stats = distribution(values)
+        spread = [f"{stats.low:.2f} to {stats.high:.2f}", f"{stats.p95:.2f}"] if stats.n > 1 else ["", ""]
+        figures = [f"{stats.median:.2f}", *spread, f"{stats.most:.2f}"]
     return [str(series), f"{sum(run.verdict == 'PASS' for run in runs)} of {len(runs)}", *figures]
 
 
 def _section(series: Series, runs: list[Figures], base: Path) -> dict[str, Any]:
-    """What ``history.html.j2`` shows of the ``runs`` of one series."""
+    """Return the values that ``history.html.j2`` shows for the ``runs`` of one series."""
     timed = [run for run in runs if run.outage > 0]
-    values = _times(runs)
-    told = ""
+    values = _failover_times(runs)
+    summary = ""
     if values:
-        known = distribution(values)
-        told = (f"median {known.median:.2f} s (95 % interval {known.low:.2f} to {known.high:.2f} s), p95 "
-                f"{known.p95:.2f} s, n={known.n}" if known.n > 1 else f"{known.median:.2f} s in the one run")
-    return {"series": series, "counts": Counter(run.verdict for run in runs), "runs": runs, "told": told,
-            "pictures": [_over_time(timed, base), _phases(timed)] if timed else [],
+        stats = distribution(values)
+        summary = (f"median {stats.median:.2f} s (95 % interval {stats.low:.2f} to {stats.high:.2f} s), p95 "
+                f"{stats.p95:.2f} s, n={stats.n}" if stats.n > 1 else f"{stats.median:.2f} s in the one run")
+    return {"series": series, "counts": Counter(run.verdict for run in runs), "runs": runs, "summary": summary,
+            "pictures": [_scatter_svg(timed, base), _phases_svg(timed)] if timed else [],
             "newest": [{"href": _href(run, base), "begun": run.begun, "verdict": run.verdict,
-                        "away": f"{run.outage:.3f} s ± {run.plus_minus:.3f} s" if run.outage else "",
+                        "downtime": f"{run.outage:.3f} s ± {run.plus_minus:.3f} s" if run.outage else "",
                         "reason": run.reason[:160]} for run in reversed(runs[-50:])]}
 
 
-def _over_time(runs: list[Figures], base: Path) -> str:
-    """A dot per run with its error bound, in the order of the runs; at the right how they are distributed."""
+def _scatter_svg(runs: list[Figures], base: Path) -> str:
+    """Return an SVG with a dot and an error bar for each run in order, and their distribution on the right."""
     top = max(run.outage + run.plus_minus for run in runs) * 1.08
     plot_right = WIDTH - RIGHT - 110
 
@@ -87,12 +87,12 @@ def _over_time(runs: list[Figures], base: Path) -> str:
             f'<circle cx="{x:.1f}" cy="{y(run.outage):.1f}" r="4" fill="{fill}" stroke="#111">'
             f"<title>{escape(tip)}</title></circle>")
         parts.append(f'<a href="{escape(href)}">{dot}</a>' if href else dot)
-    values = sorted(_times(runs))
+    values = sorted(_failover_times(runs))
     if values:
-        known, x = distribution(values), plot_right + 55
-        parts.append(f'<rect x="{x - 16}" width="32" y="{y(known.high):.1f}" '
-                     f'height="{max(y(known.low) - y(known.high), 1):.1f}" fill="#cfe3f2" stroke="#111"/>'
-                     f'<line x1="{x - 16}" x2="{x + 16}" y1="{y(known.median):.1f}" y2="{y(known.median):.1f}" '
+        stats, x = distribution(values), plot_right + 55
+        parts.append(f'<rect x="{x - 16}" width="32" y="{y(stats.high):.1f}" '
+                     f'height="{max(y(stats.low) - y(stats.high), 1):.1f}" fill="#cfe3f2" stroke="#111"/>'
+                     f'<line x1="{x - 16}" x2="{x + 16}" y1="{y(stats.median):.1f}" y2="{y(stats.median):.1f}" '
                      'stroke="#111" stroke-width="2"><title>median and its 95 % interval</title></line>')
         parts += [f'<circle cx="{x + 28 + 5 * (index % 4)}" cy="{y(value):.1f}" r="2" fill="#444"/>'
                   for index, value in enumerate(values)]
@@ -100,8 +100,8 @@ def _over_time(runs: list[Figures], base: Path) -> str:
     return "".join(parts)
 
 
-def _phases(runs: list[Figures]) -> str:
-    """The phases of each run's longest outage stacked, the newest dozen."""
+def _phases_svg(runs: list[Figures]) -> str:
+    """Return an SVG with the stacked phases of the longest outage of each of the last 12 runs."""
     shown = [run for run in runs if run.phases][-12:]
     if not shown:
         return ""
@@ -134,7 +134,7 @@ def _phases(runs: list[Figures]) -> str:
 
 
 def _href(run: Figures, base: Path) -> str:
-    """Where the run's page is, or its folder; "" where that is gone: the history outlives run folders."""
+    """Return the link to the run's page or folder, or "" if the folder has been deleted."""
     folder = Path(run.folder)
     page = folder / "report.html"
     return quote(os.path.relpath(page if page.exists() else folder, base)) if folder.exists() else ""

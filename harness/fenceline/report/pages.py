@@ -1,7 +1,7 @@
-"""Pages that need nothing but themselves, and tables for a report that is not ours: made from ``templates/`` by jinja2,
-which escapes whatever a log tells.
+"""Renders the Jinja templates in ``templates/``, which escape all text from logs.
 
-A page of one's own extends ``page.html.j2``: it is readable on a narrow screen and in print, and loads nothing.
+A full page extends ``page.html.j2``: it is self-contained, and readable on a narrow screen and in print. Single tables
+can be embedded in other reports, such as Allure's.
 """
 
 from __future__ import annotations
@@ -13,32 +13,31 @@ from typing import Any
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from fenceline.model.verdict import Judgement, Outage, Phase, Verdict
-from fenceline.report import palette
-from fenceline.report.tables import away_text, gap_text, headline, routed_texts, shown_seconds
+from fenceline.report.drawing import palette
+from fenceline.report.tables import outage_text, gap_text, headline, routed_texts, shown_seconds
 
 
 def render(template: str, **values: Any) -> str:
-    """The text of ``template``, a file in ``templates/``, with ``values``; all are escaped but those that the template
-    calls safe.
+    """Render ``template``, a file in ``templates/``. All ``values`` are escaped unless the template marks them safe.
 
     Raises:
-        jinja2.UndefinedError: the template asks for a value that is not given.
+        jinja2.UndefinedError: If the template uses a value that is not given.
     """
-    return _PAGES.get_template(template).render(values)
+    return _ENVIRONMENT.get_template(template).render(values)
 
 
-def findings_html(judgement: Judgement) -> str:
-    """The verdict first, then each check with what it came to and why: a table with its style."""
-    return _table("findings", judgement)
+def results_html(judgement: Judgement) -> str:
+    """Return a styled HTML table with the verdict and the result of each check."""
+    return _table("results", judgement)
 
 
 def phases_html(judgement: Judgement) -> str:
-    """A table with its style for each outage: every phase with its bound, and their sum."""
+    """Return a styled HTML table for each outage, with its phases, their error bounds and their sum."""
     return _table("phases", judgement)
 
 
 def _table(name: str, judgement: Judgement) -> str:
-    macro: Callable[..., str] = getattr(_PAGES.get_template("tables.html.j2").module, name)
+    macro: Callable[..., str] = getattr(_ENVIRONMENT.get_template("tables.html.j2").module, name)
     return render("style.html.j2") + macro(judgement)
 
 
@@ -57,7 +56,7 @@ def _shown_phases(outage: Outage) -> list[tuple[Phase, float]]:
     return list(zip(outage.phases, shown_seconds(outage), strict=True))
 
 
-_PAGES = Environment(loader=FileSystemLoader(Path(__file__).with_name("templates")), autoescape=True,
+_ENVIRONMENT = Environment(loader=FileSystemLoader(Path(__file__).with_name("templates")), autoescape=True,
                      undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True)
-_PAGES.filters |= {"away_text": away_text, "gap_text": gap_text, "headline": headline, "routed_texts": routed_texts,
+_ENVIRONMENT.filters |= {"away_text": outage_text, "gap_text": gap_text, "headline": headline, "outage_text": routed_texts,
                    "row_class": _row_class, "shown_phases": _shown_phases, "verdict_style": _verdict_style}

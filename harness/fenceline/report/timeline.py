@@ -1,7 +1,7 @@
-"""One picture per run: what each node did, what the client saw, which faults were in force; one time axis.
+"""The timeline picture of a run: node states, client replies and active faults on one time axis.
 
-``timeline_svg`` is a pure function of the log, the topology and the judgement; the SVG is written by hand, so
-that no plotting library is needed. Lengths are in px, times in the picture in s since the log's start.
+``timeline_svg`` is a pure function of the log, the topology and the judgement. It writes SVG directly, so no plotting
+library is needed. Lengths are in px, and times in the picture are seconds since the start of the log.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from fenceline.core.paths import replace_file
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
-from fenceline.report import lanes, palette
-from fenceline.report.client_lane import draw_client
-from fenceline.report.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
-from fenceline.report.node_lanes import draw_node
-from fenceline.report.svg import FONT, clean, fit, text_width, wrap
-from fenceline.report.tables import away_text, gap_text, headline, shown_seconds
+from fenceline.report.drawing import palette
+from fenceline.report.drawing.client_lanes import draw_client
+from fenceline.report.drawing.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
+from fenceline.report.drawing.node_lanes import draw_node
+from fenceline.report.drawing.svg import FONT, clean, fit, text_width, wrap
+from fenceline.report.tables import outage_text, gap_text, headline, shown_seconds
 
 MAX_FAULT_ROWS = 12
 MAX_OUTAGE_SUMS = 4
@@ -28,30 +28,27 @@ SVG_FILE, PNG_FILE = "timeline.svg", "timeline.png"
 
 
 def timeline_svg(events: Iterable[Event], topology: Topology | None, judgement: Judgement) -> str:
-    """The picture of a run as the text of an SVG file.
-
-    ``topology`` may be None: the lanes then come from the log alone.
-    """
+    """Return the timeline of a run as an SVG document. Without a ``topology``, the lanes come from the log alone."""
     ordered = lanes.in_order(events)
     frame = Frame(lanes.window_of(ordered, judgement))
-    title = _header(frame, ordered, topology, judgement)
+    title = _draw_header(frame, ordered, topology, judgement)
     frame.plot_top = frame.y
-    _findings(frame, judgement)
-    _faults(frame, ordered)
+    _draw_results(frame, judgement)
+    _draw_faults(frame, ordered)
     for outage in judgement.outages:
-        _outage_edges(frame, outage)
-    _outages(frame, judgement)
+        _draw_outage_edges(frame, outage)
+    _draw_outages(frame, judgement)
     for service in lanes.services_of(ordered, topology):
         draw_client(frame, ordered, service)
     for node, is_member in lanes.shown_nodes(ordered, topology):
-        draw_node(frame, ordered, node, lanes.watched(ordered, topology) if is_member else [], is_member)
-    _axis(frame)
-    _legend(frame)
+        draw_node(frame, ordered, node, lanes.resource_lanes(ordered, topology) if is_member else [], is_member)
+    _draw_axis(frame)
+    _draw_legend(frame)
     return frame.document(title, palette.DEFINITIONS)
 
 
 def timeline_png(svg: str) -> bytes | None:
-    """``svg`` as a PNG, ``PNG_ZOOM`` times its size; None where no converter is there, or none that finds a font."""
+    """Convert ``svg`` to a PNG at ``PNG_ZOOM`` times its size. Return None if there is no converter or no font."""
     try:
         import resvg_py
     except ImportError:
@@ -60,7 +57,7 @@ def timeline_png(svg: str) -> bytes | None:
 
 
 def write_timeline(folder: Path, svg: str) -> list[Path]:
-    """Saves the picture in ``folder`` as timeline.svg, and as timeline.png where that can be made; the paths."""
+    """Save the picture in ``folder`` as timeline.svg and, if possible, timeline.png. Return the paths."""
     written = [replace_file(folder / SVG_FILE, svg)]
     png = timeline_png(svg)
     if png is not None:
@@ -70,14 +67,14 @@ def write_timeline(folder: Path, svg: str) -> list[Path]:
 
 @functools.cache
 def _can_write_text() -> bool:
-    """Whether the converter finds a font: without one it leaves all text out, and says nothing."""
+    """Return whether the converter finds a font. Without one it silently drops all text."""
     import resvg_py
     probe = f'<svg xmlns="http://www.w3.org/2000/svg" width="20" height="20" font-family="{FONT}">%s</svg>'
     with_text = resvg_py.svg_to_bytes(svg_string=probe % '<text y="15">W</text>')
     return bytes(with_text) != bytes(resvg_py.svg_to_bytes(svg_string=probe % ""))
 
 
-def _header(frame: Frame, events: list[Event], topology: Topology | None, judgement: Judgement) -> str:
+def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, judgement: Judgement) -> str:
     canvas, scenario = frame.canvas, lanes.scenario_of(events)
     name = clean(scenario.get("name") or "run without a scenario")
     badge = str(judgement.verdict)
@@ -105,42 +102,42 @@ def _header(frame: Frame, events: list[Event], topology: Topology | None, judgem
         frame.y += 16
     window = frame.window
     if window.is_cut:
-        begin, end, whole = map(window.seconds, (window.start_ns, window.end_ns, window.log_end_ns))
-        canvas.text(16, frame.y, f"Shown: {begin:.1f} s to {end:.1f} s of a log of {whole:.1f} s: from "
+        begin, end, total = map(window.seconds, (window.start_ns, window.end_ns, window.log_end_ns))
+        canvas.text(16, frame.y, f"Shown: {begin:.1f} s to {end:.1f} s of a log of {total:.1f} s: from "
                     f"{lanes.MARGIN_S:g} s before the first fault to {lanes.MARGIN_S:g} s after the last recovery.",
                     11, fill=palette.MUTED)
         frame.y += 16
     return f"{name}: {judgement.verdict}, {failover}"
 
 
-def _findings(frame: Frame, judgement: Judgement) -> None:
-    """A flag where a check was decided that is not a pass, or where a promise broke as expected."""
-    bad = [finding for finding in judgement.results if lanes.is_flagged(finding)
-           and finding.at_ns is not None and frame.shows(finding.at_ns)]
-    if not bad:
+def _draw_results(frame: Frame, judgement: Judgement) -> None:
+    """Draw a flag at the deciding moment of each check that did not pass, and of each expected violation."""
+    flagged = [result for result in judgement.results if lanes.is_flagged(result)
+           and result.at_ns is not None and frame.shows(result.at_ns)]
+    if not flagged:
         return
-    frame.lane_name("findings", bold=True)
-    for finding in bad:
-        frame.reserve_mark(frame.x(finding.at_ns))
-    for finding in bad:
-        x = frame.x(finding.at_ns)
+    frame.lane_name("checks", bold=True)
+    for result in flagged:
+        frame.reserve_mark(frame.x(result.at_ns))
+    for result in flagged:
+        x = frame.x(result.at_ns)
         frame.tall_line(x, palette.FLAG, stroke_width=1.4, stroke_dasharray="2 3")
-        frame.mark_label(x, f"{_flag(finding)}: {finding.check}", rows=4, colour=palette.FLAG, bold=True)
-        frame.canvas.path(f"M{x:.1f} {frame.y + 13:.1f}l-4 -8h8z", fill=palette.FLAG, tip=finding.reason)
+        frame.mark_label(x, f"{_flag_text(result)}: {result.check}", rows=4, colour=palette.FLAG, bold=True)
+        frame.canvas.path(f"M{x:.1f} {frame.y + 13:.1f}l-4 -8h8z", fill=palette.FLAG, tip=result.reason)
     frame.end_lane(18)
 
 
-def _flag(finding: CheckResult) -> str:
-    return str(finding.verdict) if finding.verdict is not Verdict.PASS else "broken"
+def _flag_text(result: CheckResult) -> str:
+    return str(result.verdict) if result.verdict is not Verdict.PASS else "violated"
 
 
-def _faults(frame: Frame, events: list[Event]) -> None:
-    """A band behind everything from inject to heal, and on top a bar with its name."""
+def _draw_faults(frame: Frame, events: list[Event]) -> None:
+    """Draw each fault as a band behind all lanes from its injection to its healing, and as a labelled bar."""
     spans = [span for span in lanes.fault_spans(events, frame.window.log_end_ns) if frame.window.has(span)]
     if not spans:
         return
     frame.lane_name("faults", bold=True)
-    rows: list[float] = []  # the x where each row is free again
+    rows: list[float] = []  # for each row, the x from which it is free
     left_out = 0
     for span in spans:
         left, right = frame.x(span.start_ns), frame.x(span.end_ns)
@@ -169,35 +166,35 @@ def _faults(frame: Frame, events: list[Event]) -> None:
         frame.end_lane(14)
 
 
-def _outage_edges(frame: Frame, outage: Outage) -> None:
+def _draw_outage_edges(frame: Frame, outage: Outage) -> None:
     for t_ns in (outage.start_ns, outage.end_ns):
         if t_ns is not None and frame.shows(t_ns):
             frame.tall_line(frame.x(t_ns), palette.OUTAGE_EDGE, stroke_width=1.0, stroke_dasharray="6 3")
 
 
-def _outages(frame: Frame, judgement: Judgement) -> None:
-    """Per service a bar that is as long as the outage, parted in phases; below it the sum of the phases."""
+def _draw_outages(frame: Frame, judgement: Judgement) -> None:
+    """Draw each outage as a bar divided into phases, with the sum of the phases below it."""
     for service in dict.fromkeys(outage.service for outage in judgement.outages):
         outages = [outage for outage in judgement.outages if outage.service == service]
         frame.lane_name(f"outage {service}", bold=True)
         for outage in outages:
-            _outage_bar(frame, outage)
+            _draw_outage_bar(frame, outage)
         frame.end_lane(25)
         split = [outage for outage in outages if outage.phases]
         summed = sorted(split, key=lambda outage: -outage.seconds)[:MAX_OUTAGE_SUMS]
         for outage in sorted(summed, key=lambda outage: outage.start_ns):
-            _phase_sum(frame, outage)
+            _draw_phase_sum(frame, outage)
         if len(split) > len(summed):
             frame.canvas.text(LEFT, frame.y + 10, f"the {len(summed)} longest of {len(split)} outages",
                               11, **frame.HALO)
             frame.end_lane(15)
 
 
-def _outage_bar(frame: Frame, outage: Outage) -> None:
+def _draw_outage_bar(frame: Frame, outage: Outage) -> None:
     end_ns = frame.window.end_ns if outage.end_ns is None else outage.end_ns
     left, right = frame.x(outage.start_ns), max(frame.x(end_ns), frame.x(outage.start_ns) + 2)
     frame.canvas.rect(left, frame.y + 1, right - left, 20, "#ffffff", stroke=palette.OUTAGE_EDGE,
-                      stroke_dasharray="3 2" if outage.end_ns is None else None, tip=away_text(outage))
+                      stroke_dasharray="3 2" if outage.end_ns is None else None, tip=outage_text(outage))
     at_ns = float(outage.start_ns)
     for index, phase in enumerate(outage.phases):
         fill, colour = palette.phase_style(phase.name, index)
@@ -214,37 +211,37 @@ def _outage_bar(frame: Frame, outage: Outage) -> None:
         frame.label_in(left, right - left, frame.y + 15, [f"{outage.seconds:.2f} s"], palette.INK)
 
 
-def _phase_sum(frame: Frame, outage: Outage) -> None:
-    """The phases as an equation, each with the colour of its part of the bar."""
+def _draw_phase_sum(frame: Frame, outage: Outage) -> None:
+    """Draw the phases as an equation, each with the colour that it has in the bar."""
     x, size = float(LEFT), 11
     warning = gap_text(outage)
     total = f"{'≠' if warning else '='} {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s"
     total += " so far" if outage.end_ns is None else ""
-    _white_line(frame)
-    words = [f"{phase.name} {seconds:.2f}" + (" +" if phase is not outage.phases[-1] else "")
+    _draw_text_background(frame)
+    terms = [f"{phase.name} {seconds:.2f}" + (" +" if phase is not outage.phases[-1] else "")
              for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)] + [total]
-    for index, word in enumerate(words):
+    for index, term in enumerate(terms):
         is_total = index == len(outage.phases)
-        width = text_width(word, size, bold=is_total) + (6 if is_total else 22)
+        width = text_width(term, size, bold=is_total) + (6 if is_total else 22)
         if x > LEFT and x + width > RIGHT_EDGE:
             frame.end_lane(15)
-            _white_line(frame)
+            _draw_text_background(frame)
             x = float(LEFT)
         if not is_total:
             fill, _ = palette.phase_style(outage.phases[index].name, index)
             frame.canvas.rect(x, frame.y + 2, 10, 9, fill, stroke=palette.INK, stroke_width=0.6)
-        frame.canvas.text(x + (0 if is_total else 14), frame.y + 11, word, size, bold=is_total,
+        frame.canvas.text(x + (0 if is_total else 14), frame.y + 11, term, size, bold=is_total,
                           fill=palette.FLAG if is_total and warning else palette.INK, **frame.HALO)
         x += width
     frame.end_lane(18)
 
 
-def _white_line(frame: Frame) -> None:
-    """Plain ground for a line of text, over bands and dashed lines."""
+def _draw_text_background(frame: Frame) -> None:
+    """Draw a white background for a line of text, covering bands and dashed lines."""
     frame.canvas.rect(LEFT - 3, frame.y - 1, PLOT_WIDTH + 3, 15, "#ffffff", fill_opacity=0.85)
 
 
-def _axis(frame: Frame) -> None:
+def _draw_axis(frame: Frame) -> None:
     window, canvas = frame.window, frame.canvas
     frame.close_plot()
     canvas.line(LEFT, frame.y, RIGHT_EDGE, frame.y, palette.INK)
@@ -259,20 +256,20 @@ def _axis(frame: Frame) -> None:
     frame.y += 30
 
 
-def _legend(frame: Frame) -> None:
+def _draw_legend(frame: Frame) -> None:
     entries = [(label, palette.STATES[key][:2]) for label, key in (
         ("power on", ("power", "on")), ("paused", ("power", "paused")), ("off", ("power", "off")),
         ("cable cut", ("link", "cut")), ("quorate", ("quorum", "quorate")),
         ("no quorum", ("quorum", "inquorate")), ("mounted", ("mount", "yes")),
         ("has the VIP", ("address", "yes")), ("listening", ("listen", "yes")), ("writing", ("write", "yes")))]
-    entries.append(("fault in force", ("url(#fault)", palette.FAULT_EDGE)))
+    entries.append(("active fault", ("url(#fault)", palette.FAULT_EDGE)))
     x, size = 16.0, 11
     for label, (fill, stroke) in entries:
         frame.canvas.rect(x, frame.y, 16, 10, fill, stroke=stroke)
         frame.canvas.text(x + 21, frame.y + 9.5, label, size)
         x += text_width(label, size) + 36
     x, frame.y = 16.0, frame.y + 17
-    for label in ("◇ BMC was asked", "◆ BMC did it", "✕ BMC failed", "▲ gratuitous ARP",
+    for label in ("◇ BMC request", "◆ BMC done", "✕ BMC failed", "▲ gratuitous ARP",
                   "▼ a check was decided", "┆ an outage begins, ends"):
         frame.canvas.text(x, frame.y + 9.5, label, size)
         x += text_width(label, size) + 24

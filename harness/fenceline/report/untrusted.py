@@ -13,7 +13,7 @@ from urllib.parse import unquote, urlsplit
 from fenceline.core.paths import create_file
 
 _MAX_FILE_BYTES = 16 * 2**20
-#: The elements and attributes that ``fenceline.report.svg`` draws with. None of them runs or loads anything.
+#: The elements and attributes that ``fenceline.report.drawing.svg`` draws with. None of them runs or loads anything.
 _SVG_ELEMENTS = frozenset({"svg", "g", "defs", "pattern", "title", "rect", "circle", "line", "path", "text"})
 _SVG_ATTRIBUTE = re.compile(r"id|role|[xy][12]?|[cr][xy]|r|d|width|height|viewBox|transform|patternUnits|opacity|"
                             r"paint-order|shape-rendering|text-anchor|(fill|stroke|font)(-[a-z]+)?")

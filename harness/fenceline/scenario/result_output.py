@@ -54,9 +54,9 @@ def reraise_interrupt(error: BaseException) -> None:
 def report_result(item: pytest.Function, context: object, judgement: Judgement, failed: bool) -> None:
     """Report the result of a scenario. If it ``failed``, show every check result and collect the guests' logs."""
     from fenceline.report.allure_bridge import attach_run
-    from fenceline.report.html import write_run_page
-    from fenceline.report.tables import closing_text, findings_table_text, outages_text
-    verdict = findings_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
+    from fenceline.report.run_page import write_run_page
+    from fenceline.report.tables import closing_text, results_table_text, outages_text
+    verdict = results_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
     text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {context.run.folder}"])
     item.add_report_section("call", "fenceline", text)
     _record_measurements(item, context, judgement)
@@ -64,12 +64,12 @@ def report_result(item: pytest.Function, context: object, judgement: Judgement, 
         context.cluster.guest_logs.collect(context.run.folder / "logs")
     for line in text.splitlines():
         if line.strip():
-            context.say(line)
+            context.progress(line)
     try:
         write_run_page(context.run.folder)
     except Exception as error:  # a rendering error must not cost the verdict
         reraise_interrupt(error)
-        context.say(f"no report.html in the run folder: {error!r}")
+        context.progress(f"no report.html in the run folder: {error!r}")
     attach_run(context.run.folder, judgement)
 
 
@@ -101,7 +101,7 @@ def _record_measurements(item: pytest.Function, context: object, judgement: Judg
     outage = max(judgement.failovers, key=lambda failover: failover.seconds, default=None)
     if judgement.verdict is Verdict.PASS and outage is not None and outage.end_ns is not None:
         item.user_properties.append((OUTAGE_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), outage.seconds)))
-    record_in_history(item.config, context.run.folder, context.say)
+    record_in_history(item.config, context.run.folder, context.progress)
 
 
 def record_in_history(config: pytest.Config, folder: Path, progress: Callable[[str], None]) -> None:

@@ -20,7 +20,7 @@ from fenceline.chaos.results.summary import Finding, CampaignSummary
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 from fenceline.report.allure_html import RESULTS
-from fenceline.report.attachments import LARGEST_PICTURE
+from fenceline.report.attachments import MAX_PICTURE_BYTES
 from fenceline.report.timeline import SVG_FILE
 from fenceline.report.untrusted import safe_svg
 
@@ -81,7 +81,7 @@ def _result(summary: CampaignSummary, episode: Episode, findings: dict[tuple[str
 def _timeline(run: Path) -> bytes:
     """Return the run's timeline as SVG. It is empty if the file is missing or too large."""
     picture = safe_svg(run / SVG_FILE).encode()
-    return picture if len(picture) <= LARGEST_PICTURE else b""
+    return picture if len(picture) <= MAX_PICTURE_BYTES else b""
 
 
 def _attach(body: bytes, name: str, kind: Any, logger: AllureFileLogger) -> Attachment:

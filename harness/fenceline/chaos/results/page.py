@@ -10,7 +10,7 @@ from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.results.summary import Finding, CampaignSummary, topology_of_episode
 from fenceline.chaos.states import State
 from fenceline.model.documents import parse_yaml
-from fenceline.report.chaos_page import Line, Row, chaos_page, picture_of
+from fenceline.report.chaos_page import EpisodeRow, FindingRow, chaos_page, picture_of
 from fenceline.report.coverage import coverage_svg, coverage_text
 
 
@@ -28,8 +28,8 @@ def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path)
                       _times(summary, history), notes)
 
 
-def _finding_row(finding: Finding, state: str, folder: Path) -> Row:
-    return Row(state, finding.topology, finding.kind, finding.count, finding.first, finding.last,
+def _finding_row(finding: Finding, state: str, folder: Path) -> FindingRow:
+    return FindingRow(state, finding.topology, finding.kind, finding.count, finding.first, finding.last,
                _link(finding.folder, folder), finding.confirmation)
 
 
@@ -38,9 +38,9 @@ def _link(run_folder: str, folder: Path) -> str:
     return os.path.relpath(run_folder, folder) if run_folder and Path(run_folder).exists() else ""
 
 
-def _episode_line(episode: Episode, folder: Path) -> Line:
+def _episode_line(episode: Episode, folder: Path) -> EpisodeRow:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
-    return Line(episode.number, schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0),
+    return EpisodeRow(episode.number, schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0),
                 str(outcome.verdict) if outcome else "UNKNOWN", outcome.reason if outcome else "did not finish",
                 " > ".join(outcome.course) if outcome else "",
                 _link(outcome.folder, folder) if outcome else "",

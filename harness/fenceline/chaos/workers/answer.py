@@ -68,7 +68,7 @@ def _disarm(folder: Path, has_allure_results: bool) -> None:
 
 def redraw_page(run_folder: Path) -> None:
     """Replace the page that a worker sent in ``run_folder`` with one that is drawn here from the event log."""
-    from fenceline.report.html import PAGE, write_run_page
+    from fenceline.report.run_page import PAGE, write_run_page
 
     with contextlib.suppress(Exception):  # any malformed log: the run then has no page
         (run_folder / f"{PAGE}.untrusted").unlink()

@@ -34,7 +34,7 @@ def report(args: argparse.Namespace) -> int:
         raise _no_runs(base)  # Check first, so that no empty history is created.
     try:
         with history.opened(path) as db:
-            new_count = history.gather(db, base)
+            new_count = history.record_new_runs(db, base)
             runs = history.runs(db)
         if not runs:
             raise _no_runs(base)
@@ -89,4 +89,4 @@ def matrix(args: argparse.Namespace) -> int:
     if not rows:
         raise _no_runs(base)
     print(matrix_markdown(rows, "fenceline matrix --markdown") if args.markdown else matrix_text(rows))
-    return int(not all(row.is_right for row in rows))
+    return int(not all(row.is_correct for row in rows))

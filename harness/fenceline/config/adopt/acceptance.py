@@ -15,7 +15,7 @@ from typing import Any
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, replace_file
 from fenceline.model.verdict import Verdict
-from fenceline.report.acceptance import Row, acceptance_page, read_row, sentence
+from fenceline.report.acceptance import Row, acceptance_page, read_row, summary_sentence
 
 ADOPTION_JSON, FEATURE, PAGE = "adoption.json", "features/acceptance.feature", "report.html"
 _RUNS = "runs"
@@ -35,7 +35,7 @@ class Acceptance:
     """
 
     page: Path
-    sentence: str
+    summary: str
     accepted: bool
     is_decided: bool
 
@@ -107,7 +107,7 @@ def write_report(project: Path, folder: Path, expected: int | None = None) -> Ac
     page = replace_file(folder / PAGE, acceptance_page(adoption, rows, count, folder))
     problems = sum(not diagnostic["remark"] for diagnostic in adoption["findings"])
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
-    return Acceptance(page, sentence(adoption["topology"], rows, count, problems, adoption["budget"]),
+    return Acceptance(page, summary_sentence(adoption["topology"], rows, count, problems, adoption["budget"]),
                       decided and not problems and all(row.verdict is Verdict.PASS for row in rows),
                       decided or any(row.verdict is Verdict.FAIL for row in rows))
 

@@ -1,6 +1,6 @@
-"""What the timeline shows, read from the event log: states as spans, replies, faults. Nothing is drawn.
+"""The data that the timeline shows, read from the event log: state spans, replies and faults.
 
-All times are in ns of the host's CLOCK_MONOTONIC, as they are in the log.
+Nothing is drawn here. All times are nanoseconds on the run's clock.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
 
-LONG_LOG_S = 30.0  # a log that is longer is cut to its interesting part
-WRITES_APART_S = 0.5  # writes that are no further apart are drawn as one bar
+LONG_LOG_S = 30.0  # a longer log is cropped to its interesting part
+WRITES_APART_S = 0.5  # writes at most this far apart are drawn as one bar
 MARGIN_S = 5.0     # shown before the first fault and after the last recovery
 
 
 @dataclass(frozen=True, slots=True)
 class Span:
-    """``state`` held from ``start_ns`` to ``end_ns``; ``label`` says more in words."""
+    """A ``state`` that lasted from ``start_ns`` to ``end_ns``, with an optional ``label`` for the reader."""
 
     start_ns: int
     end_ns: int
@@ -30,7 +30,7 @@ class Span:
 
 @dataclass(frozen=True, slots=True)
 class FaultSpan:
-    """A fault in force; ``healed`` is False where the log ends before it was undone."""
+    """The time during which a fault was active. ``healed`` is false if the log ends before it was healed."""
 
     fault: str
     targets: tuple[str, ...]
@@ -42,7 +42,7 @@ class FaultSpan:
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """The part of the log that is shown; ``zero_ns`` is the log's start, the origin of all seconds."""
+    """The part of the log that is shown. ``zero_ns`` is the start of the log and the origin of the time axis."""
 
     zero_ns: int
     start_ns: int
@@ -51,38 +51,41 @@ class Window:
 
     @property
     def is_cut(self) -> bool:
-        """Whether some of the log is left out."""
+        """Whether a part of the log is left out."""
         return self.start_ns > self.zero_ns or self.end_ns < self.log_end_ns
 
     def has(self, span: Span | FaultSpan) -> bool:
-        """Whether any of ``span`` is in it."""
+        """Return whether ``span`` overlaps the window."""
         return span.end_ns >= self.start_ns and span.start_ns <= self.end_ns
 
     def seconds(self, t_ns: int) -> float:
-        """``t_ns`` in s since the log's start."""
+        """Return ``t_ns`` in seconds since the start of the log."""
         return (t_ns - self.zero_ns) / SECOND
 
 
 def in_order(events: Iterable[Event]) -> list[Event]:
-    """``events`` by time; those of one moment stay in the log's order."""
+    """Return ``events`` in time order. Events with equal timestamps keep their log order."""
     return sorted(events, key=lambda event: event.t_ns)
 
 
-def is_flagged(finding: CheckResult) -> bool:
-    """Whether ``finding`` is of a promise that was not kept, also where that was expected."""
-    return finding.verdict is not Verdict.PASS or finding.reason.startswith(VIOLATED_AS_EXPECTED)
+def is_flagged(result: CheckResult) -> bool:
+    """Return whether the timeline marks ``result``: it did not pass, or is an expected violation."""
+    return result.verdict is not Verdict.PASS or result.reason.startswith(VIOLATED_AS_EXPECTED)
 
 
 def window_of(events: Sequence[Event], judgement: Judgement) -> Window:
-    """The interesting part of ``events`` (in order): all of a short log; of a long one what lies between 5 s
-    before the first fault and 5 s after the last recovery. A broken promise or an outage is never cut off."""
+    """Return the part of the sorted ``events`` to show.
+
+    A short log is shown in full. A long one is shown from 5 s before the first fault to 5 s after the last recovery.
+    Violations and outages are always included.
+    """
     if not events:
         return Window(0, 0, SECOND, SECOND)
     zero, end = events[0].t_ns, max(events[-1].t_ns, events[0].t_ns + SECOND)
     moments = [event.t_ns for event in events if event.kind.startswith("fault.")]
     for outage in judgement.outages:
         moments += [outage.start_ns, end if outage.end_ns is None else outage.end_ns]
-    moments += [finding.at_ns for finding in judgement.results if finding.at_ns is not None and is_flagged(finding)]
+    moments += [result.at_ns for result in judgement.results if result.at_ns is not None and is_flagged(result)]
     if not moments or end - zero <= LONG_LOG_S * SECOND:
         return Window(zero, zero, end, end)
     margin = int(MARGIN_S * SECOND)
@@ -92,12 +95,12 @@ def window_of(events: Sequence[Event], judgement: Judgement) -> Window:
 
 
 def scenario_of(events: Iterable[Event]) -> dict[str, object]:
-    """The data of ``scenario.begin`` (name, feature, tags, seed); empty where there is none."""
+    """Return the data of the ``scenario.begin`` event (name, feature, tags, seed), or an empty dict."""
     return next((event.data for event in events if event.kind == "scenario.begin"), {})
 
 
 class _Tracker:
-    """Collects spans of one state: ``set`` ends the span before; None is "not known"."""
+    """Collects the spans of one lane. ``set`` ends the previous span, and the state None means unknown."""
 
     def __init__(self) -> None:
         self.spans: list[Span] = []
@@ -113,13 +116,13 @@ class _Tracker:
         self._open = None if state is None else (t_ns, state, label)
 
     def done(self, end_ns: int) -> list[Span]:
-        # a state that was seen last in the very last event still deserves a visible span
+        # A state that begins with the very last event must still be visible.
         self.set(max(end_ns, self._open[0] + 1) if self._open else end_ns, None)
         return self.spans
 
 
 def power_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
-    """States "on", "paused" and "off" of ``node``; the label of "off" says why."""
+    """Return the "on", "paused" and "off" spans of ``node``. The label of an "off" span gives the reason."""
     tracker = _Tracker()
     for event in events:
         if event.node != node:
@@ -135,7 +138,7 @@ def power_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
 
 
 def link_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
-    """State "cut" while any cable of ``node`` was cut; the label names the networks."""
+    """Return the "cut" spans in which any link of ``node`` was down. The label names the networks."""
     tracker, cut = _Tracker(), []
     for event in events:
         if event.node != node or event.kind not in ("link.down", "link.up"):
@@ -146,16 +149,16 @@ def link_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
     return tracker.done(end_ns)
 
 
-def _forgotten(event: Event, node: str) -> bool:
-    """Whether ``event`` voids what the guest's agent had said: it was restarted, or its machine stopped."""
+def _resets_agent_state(event: Event, node: str) -> bool:
+    """Return whether ``event`` invalidates the agent's earlier reports: it restarted, or its machine stopped."""
     return event.node == node and event.kind in ("agent.start", "power.off")
 
 
 def quorum_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
-    """States "quorate" and "inquorate" as ``node`` itself sees it; the label names the members."""
+    """Return the "quorate" and "inquorate" spans as ``node`` saw them. The label names the members."""
     tracker = _Tracker()
     for event in events:
-        if _forgotten(event, node):
+        if _resets_agent_state(event, node):
             tracker.set(event.t_ns, None)
         elif event.kind == "quorum" and event.node == node:
             members = [str(name) for name in event.data.get("members") or ()]
@@ -167,11 +170,13 @@ def quorum_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
 
 def guest_spans(events: Sequence[Event], node: str, kind: str, key: str, value: object,
                 end_ns: int) -> list[Span]:
-    """State "yes" while the agent on ``node`` said so, for ``kind`` mount, address or listen where data[key]
-    is ``value``."""
+    """Return the "yes" spans in which the agent on ``node`` reported a resource as present.
+
+    ``kind`` is "mount", "address" or "listen", and the resource is the one with ``data[key] == value``.
+    """
     tracker, flag = _Tracker(), "mounted" if kind == "mount" else "present"
     for event in events:
-        if _forgotten(event, node):
+        if _resets_agent_state(event, node):
             tracker.set(event.t_ns, None)
         elif event.kind == kind and event.node == node and event.data.get(key) == value:
             tracker.set(event.t_ns, "yes" if event.data.get(flag) else None)
@@ -179,7 +184,7 @@ def guest_spans(events: Sequence[Event], node: str, kind: str, key: str, value: 
 
 
 def arp_owner_spans(events: Sequence[Event], node: str, ip: str, end_ns: int) -> list[Span]:
-    """State "yes" while the wire last named ``node`` as the owner of ``ip``."""
+    """Return the "yes" spans in which the latest ARP packet named ``node`` as the owner of ``ip``."""
     tracker = _Tracker()
     for event in events:
         if event.kind == "arp" and event.data.get("ip") == ip:
@@ -188,32 +193,36 @@ def arp_owner_spans(events: Sequence[Event], node: str, ip: str, end_ns: int) ->
 
 
 def drbd_spans(events: Sequence[Event], node: str, resource: object, end_ns: int) -> list[Span]:
-    """States "primary", "secondary" and "behind" (its disk is not up to date) of the replica on ``node``; the label
-    says too when it is not connected."""
+    """Return the "primary", "secondary" and "behind" (not up to date) spans of the replica on ``node``.
+
+    The label also shows when the replica is not connected.
+    """
     tracker = _Tracker()
-    told: dict[str, str] = {}
+    reported: dict[str, str] = {}
     for event in events:
-        if _forgotten(event, node):
-            told.clear()
+        if _resets_agent_state(event, node):
+            reported.clear()
         elif event.node == node and event.data.get("resource") == resource and event.kind in (
                 "drbd.role", "drbd.connection", "drbd.disk"):
-            told |= {key: str(event.data.get(key)) for key in ("role", "connection", "disk") if key in event.data}
+            reported |= {key: str(event.data.get(key)) for key in ("role", "connection", "disk") if key in event.data}
         else:
             continue
-        role, disk = told.get("role"), told.get("disk")
+        role, disk = reported.get("role"), reported.get("disk")
         if role not in ("Primary", "Secondary"):
             tracker.set(event.t_ns, None)
             continue
-        words = [role.lower(), *(word for word in (disk, told.get("connection"))
-                                 if word not in ("UpToDate", "Connected", "Unconfigured", None))]
+        labels = [role.lower(), *(value for value in (disk, reported.get("connection"))
+                                 if value not in ("UpToDate", "Connected", "Unconfigured", None))]
         state = "primary" if role == "Primary" else "secondary" if disk == "UpToDate" else "behind"
-        tracker.set(event.t_ns, state, ", ".join(words))
+        tracker.set(event.t_ns, state, ", ".join(labels))
     return tracker.done(end_ns)
 
 
 def write_spans(events: Sequence[Event], node: str, lun: object) -> list[Span]:
-    """State "yes" while ``node`` was seen to write to ``lun``; the label counts the writes. Those that are no further
-    apart than ``WRITES_APART_S`` are one span."""
+    """Return the "yes" spans in which ``node`` wrote to ``lun``. The label is the number of writes.
+
+    Writes at most ``WRITES_APART_S`` apart form one span.
+    """
     spans: list[Span] = []
     count = 0
     for event in events:
@@ -229,13 +238,13 @@ def write_spans(events: Sequence[Event], node: str, lun: object) -> list[Span]:
 
 
 def answering_spans(events: Sequence[Event], service: str, end_ns: int) -> list[Span]:
-    """Which node the good replies of ``service`` came from, as state; a failed reply ends a span."""
+    """Return spans whose state is the node that sent the good replies of ``service``. A failed reply ends a span."""
     tracker, last_ns = _Tracker(), None
     for event in events:
         if event.kind == "reply" and event.data.get("service") == service:
             good, sender = bool(event.data.get("ok")), event.data.get("from")
             if last_ns is not None and (not good or event.t_ns - last_ns > SECOND):
-                tracker.set(last_ns, None)  # silence is no answer: the span ends with the last good reply
+                tracker.set(last_ns, None)  # after a failure or a silence, the span ends with the last good reply
             if good:
                 tracker.set(event.t_ns, str(sender or "?"), str(sender or "?"))
                 last_ns = event.t_ns
@@ -245,7 +254,7 @@ def answering_spans(events: Sequence[Event], service: str, end_ns: int) -> list[
 
 
 def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:
-    """Every fault from its injection to its heal, in the order of injection."""
+    """Return a span for each fault from its injection to its healing, in order of injection."""
     begun: dict[object, Event] = {}
     injected: dict[object, Event] = {}
     ended: dict[object, Event] = {}
@@ -277,40 +286,42 @@ def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:
 
 
 def services_of(events: Iterable[Event], topology: Topology | None) -> list[str]:
-    """The services that have a client lane: the topology's, then what else the log has replies of."""
+    """Return the services that get a client lane: those of the topology, then any others with replies in the log."""
     seen = [str(event.data.get("service")) for event in events if event.kind == "reply"]
     return list(dict.fromkeys([*(topology.services if topology else ()), *seen]))
 
 
-def watched(events: Iterable[Event], topology: Topology | None) -> list[tuple[str, str, object, str]]:
-    """What of each node is shown: shared mounts, addresses, ports; as (kind, key in its data, value, lane's
-    name)."""
+def resource_lanes(events: Iterable[Event], topology: Topology | None) -> list[tuple[str, str, object, str]]:
+    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane on each node.
+    """
     events = list(events)
-    found: list[tuple[str, str, object]] = []
+    resources: list[tuple[str, str, object]] = []
     for service in topology.services.values() if topology else ():
-        found += [("mount", "mountpoint", part.mountpoint) for part in service.filesystems]
-        found += [("address", "ip", str(part.address)) for part in service.vips]
+        resources += [("mount", "mountpoint", resource.mountpoint) for resource in service.filesystems]
+        resources += [("address", "ip", str(resource.address)) for resource in service.vips]
         if service.daemon:
-            found.append(("listen", "port", service.daemon.port))
+            resources.append(("listen", "port", service.daemon.port))
     if topology is None:
         keys = {"mount": "mountpoint", "address": "ip", "arp": "ip", "listen": "port"}
         for event in events:
             if event.kind in keys:
                 key = keys[event.kind]
-                found.append(("address" if event.kind == "arp" else event.kind, key, event.data.get(key)))
+                resources.append(("address" if event.kind == "arp" else event.kind, key, event.data.get(key)))
     names = {"mount": "mount", "address": "VIP", "listen": "port"}
     order = list(names)
     return [(*item, f"{names[item[0]]} {item[2]}")
-            for item in sorted(dict.fromkeys(found), key=lambda item: order.index(item[0]))]
+            for item in sorted(dict.fromkeys(resources), key=lambda item: order.index(item[0]))]
 
 
 def shown_nodes(events: Sequence[Event], topology: Topology | None) -> list[tuple[str, bool]]:
-    """The nodes that have lanes, each with whether it is a cluster member. A machine that is none (a storage
-    host) is shown only if something happened to it."""
+    """Return (name, is a cluster member) for each node that gets lanes.
+
+    Other machines, such as a storage host, are shown only if something happened to them.
+    """
     if topology is None:
-        told = {event.node for event in events if event.kind in ("quorum", "mount", "address", "listen", "arp")}
-        return [(name, name in told) for name in dict.fromkeys(event.node for event in events if event.node)]
-    hit = {event.node for event in events
+        members = {event.node for event in events if event.kind in ("quorum", "mount", "address", "listen", "arp")}
+        return [(name, name in members) for name in dict.fromkeys(event.node for event in events if event.node)]
+    affected = {event.node for event in events
            if event.kind in ("power.off", "power.paused", "power.resumed", "link.down")}
     return [(name, node.role == "cluster") for name, node in topology.nodes.items()
-            if node.role == "cluster" or name in hit]
+            if node.role == "cluster" or name in affected]

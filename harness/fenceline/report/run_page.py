@@ -1,4 +1,4 @@
-"""One run as one static page that needs nothing but itself; made from the run folder alone, so at any time."""
+"""The self-contained HTML page of one run. It needs only the run folder, so it can be generated at any time."""
 
 from __future__ import annotations
 
@@ -8,35 +8,34 @@ from pathlib import Path
 from fenceline.core.paths import replace_file
 from fenceline.judge import judge, load_run
 from fenceline.model.event import Event
-from fenceline.report import lanes
+from fenceline.report.drawing import lanes
 from fenceline.report.pages import render
 from fenceline.report.tables import closing_text, headline
 from fenceline.report.timeline import timeline_svg, write_timeline
 
 PAGE = "report.html"
 def write_run_page(folder: Path | str) -> Path:
-    """Writes the page of the run in ``folder`` (events.jsonl, topology.yaml) and its picture, as files of its own, into
-    it; returns the page's path.
+    """Write the page and the timeline picture of the run in ``folder`` into that folder, and return the page's path.
 
     Raises:
-        OSError, ValueError, fenceline.model.load.TopologyError: as ``fenceline.judge.load_run``.
+        OSError, ValueError, fenceline.model.load.TopologyError: See ``fenceline.judge.load_run``.
     """
     folder = Path(folder)
     events, topology = load_run(folder)
     judgement = judge(events, topology)
     picture = timeline_svg(events, topology, judgement)
     write_timeline(folder, picture)
-    asked = any(event.kind == "reply" for event in events)
+    has_client = any(event.kind == "reply" for event in events)
     return replace_file(folder / PAGE, render(
         "run.html.j2", name=str(lanes.scenario_of(events).get("name") or folder.name), judgement=judgement,
         picture=picture,
-        told=[judgement.reason, headline(judgement, asked), *closing_text(judgement).splitlines()],
-        faults=_faults(events), files=_files(folder),
+        summary=[judgement.reason, headline(judgement, has_client), *closing_text(judgement).splitlines()],
+        faults=_fault_rows(events), files=_files(folder),
         counts=sorted(Counter(event.kind for event in events).items())))
 
 
-def _faults(events: list[Event]) -> list[tuple[str, ...]]:
-    """A row a fault: its name, targets, when it was injected and healed (s of the picture), and a note."""
+def _fault_rows(events: list[Event]) -> list[tuple[str, ...]]:
+    """Return a row for each fault: name, targets, injection and healing time (seconds on the timeline), and a note."""
     ordered = lanes.in_order(events)
     if not ordered:
         return []
@@ -47,5 +46,5 @@ def _faults(events: list[Event]) -> list[tuple[str, ...]]:
 
 
 def _files(folder: Path) -> list[str]:
-    """What lies beside the page; relative, so that the folder can be moved."""
+    """Return the other files in ``folder``, as relative paths so that the folder can be moved."""
     return [str(path.relative_to(folder)) for path in sorted(folder.rglob("*")) if path.is_file() and path.name != PAGE]

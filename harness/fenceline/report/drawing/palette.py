@@ -1,5 +1,8 @@
-"""What things look like in the timeline. Two states that can stand side by side differ in lightness or in
-pattern, not in hue alone, so that the picture also reads in grey."""
+"""The colours and patterns of the timeline.
+
+States that can be adjacent differ in lightness or pattern, not only in hue, so that the picture is legible in
+greyscale.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ STATES: dict[tuple[str, str], tuple[str, str, str]] = {
     ("answering", "node"): ("#e3ebf2", "#7d90a3", INK),
 }
 
-# Dark and light take turns: neighbours stay apart in grey.
+# Dark and light alternate, so that adjacent phases are distinct in greyscale.
 PHASES: dict[str, tuple[str, str]] = {
     "detect": ("#27364a", "#ffffff"),
     "quorum": ("#d5dfe9", INK),
@@ -48,26 +51,28 @@ VERDICTS: dict[Verdict, tuple[str, str]] = {
 }
 
 
-def _hatched(name: str, size: int, ground: str, ink: str, width: float, falls: bool = False) -> str:
-    """A pattern of slanting lines, drawn into an upright tile: one that is turned takes a converter to PNG three times
-    as long as the whole rest of the picture."""
+def _hatched(name: str, size: int, background: str, ink: str, width: float, mirrored: bool = False) -> str:
+    """Return a pattern of diagonal lines in an upright tile.
+
+    A rotated tile would take the PNG converter three times as long as the rest of the picture.
+    """
     low, half = size // 4, size - size // 4
     lines = f"M{-low} {low}L{low} {-low}M0 {size}L{size} 0M{half} {size + low}L{size + low} {half}"
-    turned = f' transform="matrix(-1 0 0 1 {size} 0)"' if falls else ""
+    transform = f' transform="matrix(-1 0 0 1 {size} 0)"' if mirrored else ""
     return (f'<pattern id="{name}" width="{size}" height="{size}" patternUnits="userSpaceOnUse">'
-            f'<rect width="{size}" height="{size}" fill="{ground}"/>'
-            f'<path d="{lines}" stroke="{ink}" stroke-width="{width}"{turned}/></pattern>')
+            f'<rect width="{size}" height="{size}" fill="{background}"/>'
+            f'<path d="{lines}" stroke="{ink}" stroke-width="{width}"{transform}/></pattern>')
 
 
 DEFINITIONS = (
     _hatched("fault", 12, "#fbeccb", "#eccf8e", 1.6) + _hatched("faultbar", 8, "#f0cf87", "#c58f2b", 1.5)
-    + _hatched("paused", 8, "#f4f6f8", "#8fa0b0", 2) + _hatched("cut", 10, "#fff4dc", "#cf9a3a", 1.4, falls=True) +
+    + _hatched("paused", 8, "#f4f6f8", "#8fa0b0", 2) + _hatched("cut", 10, "#fff4dc", "#cf9a3a", 1.4, mirrored=True) +
     '<pattern id="inquorate" width="5" height="5" patternUnits="userSpaceOnUse">'
     '<rect width="5" height="5" fill="#ffffff"/><circle cx="2.5" cy="2.5" r="0.9" fill="#8a8a8a"/></pattern>'
 )
 
 
 def phase_style(name: str, index: int) -> tuple[str, str]:
-    """Fill and text colour of the phase ``name``, the ``index``-th of its outage."""
+    """Return the fill and text colour of the phase ``name``. An unknown phase gets a colour by its ``index``."""
     known = PHASES.get(name.lower().replace("_", " "))
     return known or list(PHASES.values())[index % len(PHASES)]

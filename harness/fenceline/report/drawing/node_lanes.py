@@ -3,53 +3,53 @@
 from __future__ import annotations
 
 from fenceline.model.event import Event
-from fenceline.report import lanes, palette
-from fenceline.report.frame import Frame
-from fenceline.report.svg import text_width
+from fenceline.report.drawing import palette
+from fenceline.report.drawing.frame import Frame
+from fenceline.report.drawing.svg import text_width
 
 LANE, BAR = 17, 12  # height of a lane and of the bar in it, px
 FENCE_LABEL_ROWS = 3
 
 
-def draw_node(frame: Frame, events: list[Event], node: str, watched: list[tuple[str, str, object, str]],
+def draw_node(frame: Frame, events: list[Event], node: str, resources: list[tuple[str, str, object, str]],
               is_member: bool) -> None:
-    """The lanes of ``node``; one that is no cluster member has only power, fencing and cables."""
+    """Draw the lanes of ``node``. A machine that is not a cluster member has only power, fencing and cables."""
     end_ns = frame.window.log_end_ns
     frame.separator()
-    frame.canvas.text(12, frame.y + 12, _short(node), 12, bold=True)
-    _bars(frame, "power", "power", lanes.power_spans(events, node, end_ns))
-    _fencing(frame, events, node)
+    frame.canvas.text(12, frame.y + 12, _short_name(node), 12, bold=True)
+    _draw_bars(frame, "power", "power", lanes.power_spans(events, node, end_ns))
+    _draw_fencing(frame, events, node)
     cut = [span for span in lanes.link_spans(events, node, end_ns) if frame.window.has(span)]
     if cut:
-        _bars(frame, "cables", "link", cut)
+        _draw_bars(frame, "cables", "link", cut)
     if not is_member:
         return
-    _bars(frame, "quorum, members", "quorum", lanes.quorum_spans(events, node, end_ns))
-    agent_knows = {event.data.get("ip") for event in events if event.kind == "address"}
-    for kind, key, value, name in watched:
+    _draw_bars(frame, "quorum, members", "quorum", lanes.quorum_spans(events, node, end_ns))
+    reported_ips = {event.data.get("ip") for event in events if event.kind == "address"}
+    for kind, key, value, name in resources:
         spans = lanes.guest_spans(events, node, kind, key, value, end_ns)
-        if kind == "address" and value not in agent_knows:
-            # no agent said anything: the wire is the next best witness
+        if kind == "address" and value not in reported_ips:
+            # No agent reported this address, so use the ARP packets instead.
             spans = lanes.arp_owner_spans(events, node, str(value), end_ns)
-        _bars(frame, name, kind, spans)
+        _draw_bars(frame, name, kind, spans)
         if kind == "address":
-            _gratuitous_arps(frame, events, node, value)
+            _draw_gratuitous_arps(frame, events, node, value)
     for resource in dict.fromkeys(event.data.get("resource") for event in events if event.kind == "drbd.role"):
-        _bars(frame, f"DRBD {resource}", "drbd", lanes.drbd_spans(events, node, resource, end_ns))
-    _writes(frame, events, node)
+        _draw_bars(frame, f"DRBD {resource}", "drbd", lanes.drbd_spans(events, node, resource, end_ns))
+    _draw_writes(frame, events, node)
 
 
-def _writes(frame: Frame, events: list[Event], node: str) -> None:
-    """A bar per disk while the storage network saw ``node`` write to it; below it nothing, where nobody writes."""
+def _draw_writes(frame: Frame, events: list[Event], node: str) -> None:
+    """Draw one lane for each disk that was written to, with bars while ``node`` wrote to it."""
     for lun in dict.fromkeys(event.data.get("lun") for event in events if event.kind == "write"):
-        _bars(frame, f"writes {lun}", "write", lanes.write_spans(events, node, lun))
+        _draw_bars(frame, f"writes {lun}", "write", lanes.write_spans(events, node, lun))
 
 
-def _short(node: str) -> str:
+def _short_name(node: str) -> str:
     return node if len(node) <= 14 else node[:13] + "…"
 
 
-def _bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> None:
+def _draw_bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> None:
     frame.lane_name(name)
     for span in spans:
         if not frame.window.has(span):
@@ -61,7 +61,7 @@ def _bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> None:
                           stroke_width=0.8,
                           tip=f"{name}: {span.label or span.state}, {begin:.2f} s to {end:.2f} s")
         choices = [span.label, f"{len(span.label.split())} members"] if group == "quorum" else [span.label]
-        if fill.startswith("url"):  # letters on a hatch need a plain ground
+        if fill.startswith("url"):  # text on a hatch pattern needs an outline
             _label_on_hatch(frame, left, right - left, span.label)
         else:
             frame.label_in(left, right - left, frame.y + 12, choices, colour)
@@ -73,8 +73,8 @@ def _label_on_hatch(frame: Frame, x: float, width: float, text: str) -> None:
         frame.canvas.text(x + width / 2, frame.y + 12, text, 10.5, anchor="middle", **frame.HALO)
 
 
-def _gratuitous_arps(frame: Frame, events: list[Event], node: str, ip: object) -> None:
-    """Triangles at the lower edge of the lane that was drawn last."""
+def _draw_gratuitous_arps(frame: Frame, events: list[Event], node: str, ip: object) -> None:
+    """Draw a triangle for each gratuitous ARP, at the lower edge of the previous lane."""
     for event in events:
         if (event.kind == "arp" and event.node == node and event.data.get("ip") == ip
                 and event.data.get("how") == "gratuitous" and frame.shows(event.t_ns)):
@@ -83,8 +83,8 @@ def _gratuitous_arps(frame: Frame, events: list[Event], node: str, ip: object) -
                               tip=f"gratuitous ARP at {frame.window.seconds(event.t_ns):.2f} s")
 
 
-def _fencing(frame: Frame, events: list[Event], node: str) -> None:
-    """A diamond per thing that the node's BMC was asked for and did; asking for the status is no news."""
+def _draw_fencing(frame: Frame, events: list[Event], node: str) -> None:
+    """Draw a mark for each request to the node's BMC and for its result. Status queries are left out."""
     marks = [event for event in events if event.kind in ("bmc.request", "bmc.done") and event.node == node
              and event.data.get("action") != "status" and frame.shows(event.t_ns)]
     if not marks:
@@ -97,7 +97,7 @@ def _fencing(frame: Frame, events: list[Event], node: str) -> None:
         action, when = str(event.data.get("action")), f"{frame.window.seconds(event.t_ns):.2f} s"
         if event.kind == "bmc.request":
             frame.canvas.path(f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z", fill="#ffffff", stroke=palette.INK,
-                              tip=f"{action} asked for at {when} by {event.data.get('from', '?')}")
+                              tip=f"{action} requested at {when} by {event.data.get('from', '?')}")
         elif event.data.get("ok"):
             frame.canvas.path(f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z", fill=palette.INK, stroke=palette.INK,
                               tip=f"{action} done at {when}")

@@ -1,4 +1,4 @@
-"""The plane on which lanes are drawn: where a moment lies, where a label still has room."""
+"""The drawing area of the timeline: it maps times to positions and finds free space for labels."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ import math
 from typing import ClassVar
 
 from fenceline.core.clock import SECOND
-from fenceline.report import palette
-from fenceline.report.lanes import Window
-from fenceline.report.svg import Canvas, fit, text_width
+from fenceline.report.drawing import palette
+from fenceline.report.drawing.lanes import Window
+from fenceline.report.drawing.svg import Canvas, fit, text_width
 
 WIDTH, LEFT, RIGHT_EDGE = 1200, 178, 1184
 PLOT_WIDTH = RIGHT_EDGE - LEFT
@@ -16,9 +16,9 @@ MIN_TICK_PX = 62
 
 
 class Frame:
-    """A canvas with a time axis. ``y`` is where the next lane begins; ``plot_top`` where the lanes begin."""
+    """A canvas with a time axis. ``y`` is the top of the next lane, and ``plot_top`` the top of the first."""
 
-    # white around the letters: text stays readable on bands and dashed lines
+    # A white outline keeps text readable on bands and dashed lines.
     HALO: ClassVar[dict[str, object]] = {
         "stroke": "#ffffff", "stroke_width": 3, "stroke_linejoin": "round", "paint_order": "stroke"}
 
@@ -29,45 +29,47 @@ class Frame:
         self.plot_top = 0.0
         self._bands: list[tuple[float, float]] = []
         self._tall_lines: list[tuple[float, str, dict[str, object]]] = []
-        self._taken: list[list[tuple[float, float]]] = []  # per row of the lane the spans that hold a label
+        self._taken: list[list[tuple[float, float]]] = []  # for each row of the lane, the spans that hold a label
 
     def x(self, t_ns: float) -> float:
-        """Where the moment ``t_ns`` lies (px); outside of the window: on its edge."""
+        """Return the position of ``t_ns`` in px, clamped to the window."""
         share = (t_ns - self.window.start_ns) / (self.window.end_ns - self.window.start_ns)
         return LEFT + PLOT_WIDTH * min(max(share, 0.0), 1.0)
 
     def shows(self, t_ns: float) -> bool:
-        """Whether ``t_ns`` is in the window."""
+        """Return whether ``t_ns`` is in the window."""
         return self.window.start_ns <= t_ns <= self.window.end_ns
 
     def tick_seconds(self) -> float:
-        """A round distance (s) between marks on the axis that leaves room for their numbers."""
+        """Return a round number of seconds between axis ticks that leaves room for their labels."""
         span = (self.window.end_ns - self.window.start_ns) / SECOND
         wanted = span * MIN_TICK_PX / PLOT_WIDTH
         power = 10.0 ** math.floor(math.log10(wanted))
         return next(factor * power for factor in (1, 2, 5, 10) if factor * power >= wanted)
 
     def lane_name(self, name: str, bold: bool = False) -> None:
-        """The name of the lane that begins here, in the left margin."""
+        """Draw the name of the current lane in the left margin."""
         shown = fit(name, LEFT - 18, 11, bold)
         self.canvas.text(LEFT - 10, self.y + 12, shown, 11, bold=bold, anchor="end",
                          fill=palette.INK if bold else palette.MUTED)
 
     def end_lane(self, height: float) -> None:
-        """Go on below a lane of ``height``, and below the rows of labels that it got."""
+        """Move below the current lane of ``height``, and below its rows of labels."""
         self.y += height + max(0, len(self._taken) - 1) * 14
         self._taken = []
 
     def reserve_mark(self, x: float) -> None:
-        """Keep labels off the mark at ``x``. To be called for all marks of a lane before the first label."""
+        """Keep labels off the mark at ``x``. Call this for all marks of a lane before drawing the first label."""
         self._take(0, (x - 6, x + 6))
 
     def mark_label(self, x: float, text: str, rows: int, colour: str = palette.INK, bold: bool = False) -> None:
-        """``text`` beside the mark at ``x``, or below it in one of ``rows`` rows, with a line that leads to it.
-        Where there is no room the label is left out: the mark's tool tip has it."""
+        """Draw ``text`` beside the mark at ``x``, or with a leader line in one of ``rows`` rows below it.
+
+        If there is no room, the label is left out. The mark's tooltip still has the information.
+        """
         width = text_width(text, 10.5, bold)
         for row in range(rows):
-            # beside the mark in its own row; below, the text begins or ends where the mark is
+            # In the first row the text is beside the mark. In lower rows it starts or ends at the mark.
             gap = 8 if row == 0 else -3
             for left in (x + gap, x - gap - width):
                 fits = left >= LEFT and left + width <= RIGHT_EDGE and self._is_free(row, (left, left + width))
@@ -91,23 +93,25 @@ class Frame:
         self._taken[row].append(span)
 
     def label_in(self, x: float, width: float, base: float, choices: list[str], colour: str) -> None:
-        """The first of ``choices`` that fits into a bar of ``width`` at ``x``, in its middle, or nothing."""
+        """Centre the first of ``choices`` that fits in the bar of ``width`` at ``x``. Draw nothing if none fits."""
         for text in choices:
             if text and text_width(text, 10.5) + 6 <= width:
                 self.canvas.text(x + width / 2, base, text, 10.5, anchor="middle", fill=colour)
                 return
 
     def band(self, left: float, right: float) -> None:
-        """A fault's band behind all lanes."""
+        """Add a fault's band behind all lanes."""
         self._bands.append((left, right))
 
     def tall_line(self, x: float, stroke: str, **style: object) -> None:
-        """A vertical line behind all lanes."""
+        """Add a vertical line behind all lanes."""
         self._tall_lines.append((x, stroke, style))
 
     def close_plot(self) -> None:
-        """Draw bands and tall lines: only now the height of the lanes is known. Bands that overlap are drawn
-        as one: two hatches on each other would look like something else."""
+        """Draw the bands and vertical lines, now that the height of the lanes is known.
+
+        Overlapping bands are merged, because two hatch patterns on top of each other would look like a third.
+        """
         height = self.y - self.plot_top
         merged: list[tuple[float, float]] = []
         for left, right in sorted(self._bands):
@@ -123,10 +127,10 @@ class Frame:
             self.canvas.line(x, self.plot_top, x, self.y, stroke, behind=True, **style)
 
     def separator(self) -> None:
-        """A thin line between two groups of lanes."""
+        """Draw a thin line between two groups of lanes."""
         self.canvas.line(8, self.y, RIGHT_EDGE, self.y, palette.FAINT, stroke_width=0.8)
         self.y += 4
 
     def document(self, title: str, definitions: str) -> str:
-        """The SVG text."""
+        """Return the SVG document."""
         return self.canvas.document(WIDTH, self.y + 4, title, definitions)

@@ -1,4 +1,4 @@
-"""The few SVG shapes that the timeline needs, with escaped text and an honest estimate of text widths.
+"""The few SVG shapes that the pictures need, with escaped text and a conservative estimate of text widths.
 
 All lengths are in SVG user units (px at 100 %).
 """
@@ -15,17 +15,17 @@ FONT = "DejaVu Sans, Verdana, Arial, sans-serif"
 _NARROW, _WIDE = set("iljtfrI.,:;'|!()[] /-"), set("mwMW@%+=<>~→±")
 _NARROW_EM, _WIDE_EM, _UPPER_EM, _USUAL_EM, _FULL_EM = 0.42, 0.98, 0.76, 0.64, 1.05
 _BOLD = 1.12
-# XML 1.0 has no way to write these, not even escaped: a picture with one of them would not open at all.
+# XML 1.0 cannot represent these characters, even escaped. A picture that contains one does not open.
 _FORBIDDEN = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
 
 def clean(text: object) -> str:
-    """``text`` as one line of characters that XML can hold (not escaped yet)."""
+    """Return ``text`` as one line of characters that are valid in XML. The result is not escaped yet."""
     return _FORBIDDEN.sub("\ufffd", " ".join(str(text).split()))
 
 
 def text_width(text: str, size: float, bold: bool = False) -> float:
-    """How wide ``text`` is at most when it is drawn at font ``size`` (px)."""
+    """Return an upper bound for the width of ``text`` at the font ``size`` (px)."""
     total = 0.0
     for char in text:
         if unicodedata.east_asian_width(char) in "WF":
@@ -40,7 +40,7 @@ def text_width(text: str, size: float, bold: bool = False) -> float:
 
 
 def fit(text: str, width: float, size: float, bold: bool = False) -> str:
-    """``text``, or as much of it as fits into ``width`` (px) with an ellipsis; "" if not even that fits."""
+    """Return ``text``, truncated with an ellipsis to fit ``width`` (px). Return "" if nothing fits."""
     text = clean(text)
     if text_width(text, size, bold) <= width:
         return text
@@ -50,7 +50,7 @@ def fit(text: str, width: float, size: float, bold: bool = False) -> str:
 
 
 def wrap(text: str, width: float, size: float, lines: int) -> list[str]:
-    """``text`` in at most ``lines`` lines of ``width`` (px), broken between words; the last is cut to fit."""
+    """Wrap ``text`` into at most ``lines`` lines of ``width`` (px). The last line is truncated to fit."""
     words, done, current = clean(text).split(), [], ""
     for index, word in enumerate(words):
         longer = f"{current} {word}".strip()
@@ -64,7 +64,7 @@ def wrap(text: str, width: float, size: float, lines: int) -> list[str]:
 
 
 def number(value: float) -> str:
-    """A coordinate with no more digits than an eye can see."""
+    """Format a coordinate with at most one decimal."""
     return f"{value:.1f}".rstrip("0").rstrip(".")
 
 
@@ -79,30 +79,30 @@ def _attributes(values: dict[str, object]) -> str:
 
 @dataclass(slots=True)
 class Canvas:
-    """Shapes in the order in which they are drawn: ``back`` lies behind ``front``."""
+    """SVG shapes in drawing order. The shapes in ``back`` lie behind those in ``front``."""
 
     back: list[str] = field(default_factory=list)
     front: list[str] = field(default_factory=list)
 
     def rect(self, x: float, y: float, width: float, height: float, fill: str, *, tip: str = "",
              behind: bool = False, **style: object) -> None:
-        """A rectangle; ``tip`` is shown under the mouse pointer."""
+        """Draw a rectangle with the tooltip ``tip``."""
         shape = {"x": x, "y": y, "width": max(width, 0.0), "height": height, "fill": fill}
         self._put(f"<rect{_attributes({**shape, **style})}", "rect", tip, behind)
 
     def line(self, x1: float, y1: float, x2: float, y2: float, stroke: str, *, behind: bool = False,
              **style: object) -> None:
-        """A straight line."""
+        """Draw a straight line."""
         body = _attributes({"x1": x1, "y1": y1, "x2": x2, "y2": y2, "stroke": stroke, **style})
         self._put(f"<line{body}", "line", "", behind)
 
     def path(self, d: str, *, tip: str = "", behind: bool = False, **style: object) -> None:
-        """A path; ``d`` is SVG path data."""
+        """Draw a path from the SVG path data ``d``."""
         self._put(f"<path{_attributes({'d': d, **style})}", "path", tip, behind)
 
     def text(self, x: float, y: float, text: str, size: float, *, bold: bool = False, anchor: str = "start",
              fill: str = "#111", **style: object) -> None:
-        """One line of text, its base line at ``y``; the text is escaped here."""
+        """Draw one line of text with its baseline at ``y``. The text is escaped here."""
         body = _attributes({"x": x, "y": y, "font_size": size, "fill": fill,
                             "font_weight": "bold" if bold else None,
                             "text_anchor": None if anchor == "start" else anchor, **style})
@@ -113,7 +113,7 @@ class Canvas:
         (self.back if behind else self.front).append(shape)
 
     def document(self, width: float, height: float, title: str, definitions: str) -> str:
-        """The whole SVG text, on white, so that it also reads on a dark page."""
+        """Return the SVG document. It has a white background, so that it is legible on a dark page."""
         return (f'<svg xmlns="http://www.w3.org/2000/svg" width="{number(width)}" height="{number(height)}" '
                 f'viewBox="0 0 {number(width)} {number(height)}" font-family="{FONT}" role="img">'
                 f"<title>{escape(clean(title))}</title><defs>{definitions}</defs>"

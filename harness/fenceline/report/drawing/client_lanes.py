@@ -1,4 +1,4 @@
-"""The client's lanes: good and failed replies, who answered, how long it took."""
+"""The client's lanes: good and failed replies, the answering node, and the latency."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ import math
 
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
-from fenceline.report import palette
-from fenceline.report.frame import LEFT, RIGHT_EDGE, Frame
-from fenceline.report.lanes import answering_spans
+from fenceline.report.drawing import palette
+from fenceline.report.drawing.frame import LEFT, RIGHT_EDGE, Frame
+from fenceline.report.drawing.lanes import answering_spans
 
 LATENCY_HEIGHT = 40
 MIN_MS, MAX_MS = 1.0, 10_000.0
@@ -17,23 +17,23 @@ GAP_S = 0.5  # replies further apart than this are not joined by the latency lin
 
 
 def draw_client(frame: Frame, events: list[Event], service: str) -> None:
-    """The lanes of ``service`` as its client saw it."""
+    """Draw the lanes of ``service`` as its client saw it."""
     replies = [event for event in events if event.kind == "reply" and event.data.get("service") == service
                and frame.shows(event.t_ns)]
     frame.separator()
     frame.canvas.text(12, frame.y + 12, "client", 12, bold=True)
     good = [reply for reply in replies if reply.data.get("ok")]
     failed = [reply for reply in replies if not reply.data.get("ok")]
-    # their height tells them apart in grey
-    _ticks(frame, good, f"{service} ok", palette.GOOD_REPLY, 7)
-    _ticks(frame, failed, "failed", palette.FAILED_REPLY, 13)
-    _answering(frame, events, service)
-    _ledger(frame, events, service)
-    _latency(frame, good)
+    # The tick heights differ so that they are distinct in greyscale.
+    _draw_ticks(frame, good, f"{service} ok", palette.GOOD_REPLY, 7)
+    _draw_ticks(frame, failed, "failed", palette.FAILED_REPLY, 13)
+    _draw_answering_node(frame, events, service)
+    _draw_appends(frame, events, service)
+    _draw_latency(frame, good)
 
 
-def _ticks(frame: Frame, replies: list[Event], name: str, colour: str, height: int) -> None:
-    """A tick per reply; those that would fall on one pixel are drawn as one."""
+def _draw_ticks(frame: Frame, replies: list[Event], name: str, colour: str, height: int) -> None:
+    """Draw a tick for each reply. Replies on the same pixel share one tick."""
     frame.lane_name(name)
     columns = sorted({round(frame.x(reply.t_ns)) for reply in replies})
     if columns:
@@ -43,17 +43,17 @@ def _ticks(frame: Frame, replies: list[Event], name: str, colour: str, height: i
     frame.end_lane(18)
 
 
-def _ledger(frame: Frame, events: list[Event], service: str) -> None:
-    """What a writing client got: records that were acknowledged, and those that were not."""
+def _draw_appends(frame: Frame, events: list[Event], service: str) -> None:
+    """Draw the acknowledged and unacknowledged records of a writing client."""
     appends = [event for event in events if event.kind == "append" and event.data.get("service") == service
                and frame.shows(event.t_ns)]
     if not appends:
         return
-    _ticks(frame, [append for append in appends if append.data.get("ok")], "record acked", palette.GOOD_REPLY, 7)
-    _ticks(frame, [append for append in appends if not append.data.get("ok")], "not acked", palette.FAILED_REPLY, 13)
+    _draw_ticks(frame, [append for append in appends if append.data.get("ok")], "record acked", palette.GOOD_REPLY, 7)
+    _draw_ticks(frame, [append for append in appends if not append.data.get("ok")], "not acked", palette.FAILED_REPLY, 13)
 
 
-def _answering(frame: Frame, events: list[Event], service: str) -> None:
+def _draw_answering_node(frame: Frame, events: list[Event], service: str) -> None:
     frame.lane_name("answered by")
     fill, stroke, colour = palette.STATES["answering", "node"]
     drawn_to = 0.0
@@ -62,7 +62,7 @@ def _answering(frame: Frame, events: list[Event], service: str) -> None:
             continue
         left, right = frame.x(span.start_ns), frame.x(span.end_ns)
         if right - drawn_to < 1:
-            continue  # less than a pixel more: in an hour of flapping there would be thousands
+            continue  # skip spans below one pixel: an hour of flapping has thousands
         drawn_to = right
         frame.canvas.rect(left, frame.y + 2, right - left, 13, fill, stroke=stroke, stroke_width=0.8,
                           tip=span.label)
@@ -71,13 +71,13 @@ def _answering(frame: Frame, events: list[Event], service: str) -> None:
 
 
 def latency_ms(reply: Event) -> float | None:
-    """How long the client waited for ``reply`` (ms); None where it is not said."""
+    """Return how many milliseconds the client waited for ``reply``, or None if the event does not say."""
     sent = reply.data.get("sent_ns")
     return None if sent is None else (reply.t_ns - int(sent)) / 1e6
 
 
-def _latency(frame: Frame, replies: list[Event]) -> None:
-    """The slowest good reply of each pixel, on a logarithmic scale: 2 ms and 2 s are both to be seen."""
+def _draw_latency(frame: Frame, replies: list[Event]) -> None:
+    """Draw the slowest good reply of each pixel, on a logarithmic scale that shows both 2 ms and 2 s."""
     top, bottom = frame.y + 3, frame.y + LATENCY_HEIGHT - 3
 
     def height(ms: float) -> float:
@@ -99,7 +99,7 @@ def _latency(frame: Frame, replies: list[Event]) -> None:
     for column in sorted(slowest):
         ms, t_ns = slowest[column]
         joined = last_ns is not None and t_ns - last_ns <= GAP_S * SECOND
-        # a lone point becomes a short dash: a path of one point would be invisible
+        # A single point becomes a short dash, because a path of one point is invisible.
         path += f"{'L' if joined else 'M'}{column} {height(ms):.1f}" + ("" if joined else "h1")
         last_ns = t_ns
     if path:
