@@ -21,13 +21,13 @@ class PatroniPaused(OnCluster):
     name: ClassVar[str] = "patroni-paused"
     needs: ClassVar[tuple[str, ...]] = ("daemon patroni",)
     samples: ClassVar[tuple[str, ...]] = ("",)
-    says: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is paused"),)
-    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is resumed"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is paused"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("Patroni is resumed"),)
 
     def claims(self, topology: Any) -> frozenset[Claim]:
         return frozenset({Claim("Patroni's pause")})
 
-    def costs(self, topology: Any) -> Impact:
+    def impact(self, topology: Any) -> Impact:
         return Impact(unmanaged=frozenset(topology.services))
 
     def inject(self, cluster: Any) -> None:

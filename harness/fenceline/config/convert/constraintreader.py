@@ -7,7 +7,8 @@ import re
 from collections.abc import Collection, Sequence
 from itertools import combinations, pairwise, product
 
-from fenceline.config.formats.cib.values import FALSE, INFINITY, parse_score
+from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.values import INFINITY, parse_score
 from fenceline.config.convert.constraints import Constraints
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.rules import looks_at, said_by, scored
@@ -59,7 +60,7 @@ class ConstraintReader:
             names += [name for block in one.all("resource_set") for name, _ in self._members(block, "role")]
             halves = {bool(one.get(word)) for word in _ENDS.get(one.tag, ())}
             for word in sorted(set(one.attributes) & _NOWHERE):
-                if one.get(word).lower() not in ("", "true", "yes", "on", "1"):
+                if one.get(word) and not booleans.PACEMAKER.is_true(one.get(word)):
                     self._draft.note(place, f"{said}: {word}={one.get(word)}: not expressed")
             strangers = [name for name in names if name not in (*self._units, *self._mirrors)]
             if set(names) & set(self._silent):
@@ -240,7 +241,7 @@ class ConstraintReader:
                  ] if one.get("first") else []
         sets = self._sets(one, place, said)
         for block in sets:
-            if block.get("require-all").lower() in FALSE:
+            if booleans.PACEMAKER.is_false(block.get("require-all")):
                 draft.note(self._source.at(block.line), f"{said}: require-all=false: one of them is enough: not "
                                                         "expressed, all must run")
             pairs += pairwise(self._members(block, "action")) if _sequential(block) else []
@@ -250,7 +251,7 @@ class ConstraintReader:
         for (first, action), (then, then_action) in pairs:
             how = f"{said} ({first} {action}, {then} {then_action})".replace(" ,", ",").replace(" )", ")")
             if (action.lower(), then_action.lower()) == ("stop", "stop") and not (
-                    {first, then} & set(self._mirrors) or one.get("symmetrical").lower() in FALSE):
+                    {first, then} & set(self._mirrors) or booleans.PACEMAKER.is_false(one.get("symmetrical"))):
                 # who stops first starts last
                 first, then, action, then_action = then, first, "", ""
             starts = then_action.lower() in ("", "start") or (then_action == action and then not in self._mirrors)
@@ -268,7 +269,7 @@ class ConstraintReader:
             if then_action.lower() in ("promote", "demote") and then not in self._mirrors:
                 draft.note(place, f"{how}: {then} has no action of its own, and never does the first one's: "
                                   f"there it waits for nothing, here for the promotion of {first}")
-            if one.get("symmetrical").lower() in FALSE:
+            if booleans.PACEMAKER.is_false(one.get("symmetrical")):
                 draft.note(place, f"{how}: symmetrical={one.get('symmetrical')}: nothing is said about stopping; here "
                                   f"{then} stops first")
 
@@ -284,4 +285,4 @@ class ConstraintReader:
 
 
 def _sequential(block: Element) -> bool:
-    return block.get("sequential").lower() not in FALSE
+    return not booleans.PACEMAKER.is_false(block.get("sequential"))

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
@@ -200,7 +201,7 @@ def _convert_option(draft: Draft, source: Source, section: str, option: Directiv
             raise FencelineError(f"{location}: protocol {value}: it must be A, B or C")
         return {"protocol": value}
     if option.name == "allow-two-primaries":
-        return {"dual_primary": value in ("", "yes")}
+        return {"dual_primary": booleans.DRBD.is_true(value)}
     if option.name == "shared-secret":
         return {"shared_secret": True}
     if option.name == "fencing" and section in ("disk", "net") and value in _FENCING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.formats.cib.values import FALSE, TRUE
+from fenceline.config.formats import booleans
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.fencedevices import PRETENDERS, but_safe
 from fenceline.config.formats.ha_cf import MEDIA, IRRELEVANT_DIRECTIVES, HaCfLine, parse_ha_cf, runs_pacemaker
@@ -82,14 +82,14 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
 
 def _fails_back(settings: dict[str, list[HaCfLine]]) -> bool:
     """Return whether resources fail back. ``auto_failback legacy`` counts as on."""
-    return _is_legacy(settings) or any(line.text.lower() in TRUE for line in settings.get("auto_failback", ())[-1:])
+    return _is_legacy(settings) or any(booleans.HEARTBEAT.is_true(line.text) for line in settings.get("auto_failback", ())[-1:])
 
 
 def _is_legacy(settings: dict[str, list[HaCfLine]]) -> bool:
     """Return whether ``auto_failback`` is ``legacy``. That is the default, unless the older ``nice_failback`` is on."""
     if "auto_failback" in settings:
         return settings["auto_failback"][-1].text.lower() == "legacy"
-    return not any(line.text.lower() in TRUE for line in settings.get("nice_failback", ())[-1:])
+    return not any(booleans.HEARTBEAT.is_true(line.text) for line in settings.get("nice_failback", ())[-1:])
 
 
 def _resource_lines(source: Source) -> list[tuple[str, str, list[str]]]:
@@ -166,7 +166,7 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
         else:
             draft.note(line.location, f"respawn {line.text}: left out")
     for line in settings.get("crm", ()):
-        if line.text.lower() not in FALSE:
+        if not booleans.HEARTBEAT.is_false(line.text):
             draft.note(line.location, f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the resource manager")
     for line in settings.get("autojoin", ()):
         if line.text.lower() != "none":

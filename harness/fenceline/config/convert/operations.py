@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from fenceline.config.formats.cib.values import FALSE, convert_duration, is_default, read_settings, format_pair
+from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.values import convert_duration, is_default, read_settings, format_pair
 from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -29,7 +30,7 @@ def import_operations(draft: Draft, source: Source, primitive: Element, part: di
         depth = depth or op.get("OCF_CHECK_LEVEL")
         if op.get("name") == "monitor" and op.get("role").lower() in ("", "started"):
             interval = convert_duration(draft, op.get("interval", "0"), place)
-            if op.get("enabled").lower() in FALSE:
+            if booleans.PACEMAKER.is_false(op.get("enabled")):
                 interval = "0s"
                 draft.note(place, f"{primitive.get('id')}: its monitor is off (enabled={op.get('enabled')}): its death "
                                   "is not noticed, here neither")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.cib.values import FALSE
+from fenceline.config.formats import booleans
 from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.source import Source
 
@@ -74,5 +74,5 @@ def as_corosync_conf(notes: Draft, source: Source) -> Directive:
 def runs_pacemaker(source: Source) -> bool:
     """Return whether ha.cf leaves the resources to Pacemaker, so that haresources is not used."""
     directives = parse_ha_cf(source)
-    return any(line.text.lower() not in FALSE for key in ("crm", "pacemaker")
+    return any(not booleans.HEARTBEAT.is_false(line.text) for key in ("crm", "pacemaker")
                for line in directives.get(key, ()))

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
-from fenceline.config.formats.cib.values import FALSE, TRUE, Settings, is_true, resolve_references, parse_seconds, read_settings
+from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.values import Settings, is_true, resolve_references, parse_seconds, read_settings
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -289,9 +290,9 @@ class Cib:
         for block in blocks:
             names = [self.top_level_id_of(resource_id) for ref in block.all("resource_ref")
                      for resource_id in self.tags.get(ref.get("id"), [ref.get("id")])]
-            if block.get("sequential", "true").lower() in TRUE:
+            if booleans.PACEMAKER.is_true(block.get("sequential", "true")):
                 yield from zip(names[1:], names, strict=False)
-            if block.get("require-all", "true").lower() not in TRUE:
+            if not booleans.PACEMAKER.is_true(block.get("require-all", "true")):
                 names = []  # Any member is enough, so nothing depends on a particular one.
             # In an order, a set waits for the previous set. In a colocation, it depends on the next set.
             yield from ((name, other) if constraint.tag == "rsc_order" else (other, name)
@@ -322,7 +323,7 @@ class Cib:
     def _operations(self, primitive: Element) -> Iterator[Operation]:
         default_timeout = parse_seconds(self.op_defaults.get("timeout", ("", ""))[0])
         for op in (op for block in primitive.all("operations") for op in block.all("op")):
-            if op.get("enabled").lower() in FALSE:
+            if booleans.PACEMAKER.is_false(op.get("enabled")):
                 continue
             settings = {**{name: value for name, (value, _) in self.settings(op, "meta_attributes").items()},
                    **op.attributes}

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
+from fenceline.config.formats import booleans
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
@@ -50,7 +51,7 @@ def custom_agents(config: SourceConfig) -> Iterator[CustomAgent]:
         tags = [(tag, dict(_ATTRIBUTE.findall(attribute_text))) for tag, attribute_text in _TAG.findall(text)]
         yield CustomAgent(
             file, path_match[1] if path_match else "", path_match[2] if path_match else PurePosixPath(file.name).name,
-            {attributes["name"]: attributes.get("required", "0") in ("1", "true") for tag, attributes in tags
+            {attributes["name"]: booleans.PACEMAKER.is_true(attributes.get("required", "0")) for tag, attributes in tags
              if tag == "parameter" and "name" in attributes},
             {attributes["name"]: parse_seconds(attributes.get("timeout", "")) or 0.0 for tag, attributes in tags
              if tag == "action" and "name" in attributes})

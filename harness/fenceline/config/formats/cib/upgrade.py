@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.xml_tree import Element
 
 _SETS = ("instance_attributes", "meta_attributes", "cluster_property_set")
@@ -30,7 +31,7 @@ def upgrade_cib(root: Element) -> Element:
         element.attributes = {"requires" if key == "prereq" else key if element.tag == "cib" else key.replace("_", "-"): value
                           for key, value in element.attributes.items()}
         if "disabled" in element.attributes:
-            element.attributes["enabled"] = "false" if element.attributes.pop("disabled").lower() == "true" else "true"
+            element.attributes["enabled"] = "false" if booleans.PACEMAKER.is_true(element.attributes.pop("disabled")) else "true"
         if element.tag != "node" and re.match(r"\d", element.get("id")):
             element.attributes["id"] = f"{element.tag}-{element.get('id')}"
     for element in elements:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.limits import Allowance
 from fenceline.config.formats.source import Source
@@ -22,10 +23,6 @@ _UNITS = {"ms": 0.001, "msec": 0.001, "us": 1e-6, "usec": 1e-6, "s": 1, "sec": 1
 _ISO_8601_DURATION = re.compile(r"p(?:(\d{1,4})d)?t?(?:(\d{1,5})h)?(?:(\d{1,6})m)?(?:(\d{1,9})s)?")
 #: Node attributes that set a state, and the effect of each.
 NODE_STATES = {"standby": "the node runs no resources", "maintenance": "resources are unmanaged"}
-#: Boolean values as Pacemaker and Heartbeat read them, in lower case.
-TRUE = ("true", "on", "yes", "y", "1")
-FALSE = ("false", "off", "no", "n", "0")
-BOOLEANS = (*TRUE, *FALSE)
 
 
 def resolve_references(notes: NoteCollector, source: Source, configuration: Element) -> None:
@@ -107,8 +104,8 @@ def format_pair(name: str, value: str) -> str:
 
 def is_true(values: Mapping[str, tuple[str, str]], name: str, default: bool) -> bool:
     """Return the setting ``name`` as Pacemaker reads a boolean, or ``default`` if it is absent or invalid."""
-    normalised = values[name][0].strip().lower() if name in values else ""
-    return True if normalised in TRUE else False if normalised in FALSE else default
+    value = booleans.PACEMAKER.parse(values[name][0]) if name in values else None
+    return default if value is None else value
 
 
 def node_attribute_note(node: str, name: str, value: str) -> str:
@@ -123,7 +120,7 @@ def node_attribute_note(node: str, name: str, value: str) -> str:
 def is_default(defaults: Collection[tuple[str, str]], name: str, value: str) -> bool:
     """Return whether (``name``, ``value``) is among ``defaults``, in any spelling of a boolean."""
     key, value = name.replace("_", "-"), value.strip().lower()
-    boolean = "true" if value in TRUE else "false" if value in FALSE else value
+    boolean = {True: "true", False: "false", None: value}[booleans.PACEMAKER.parse(value)]
     return bool({(key, value), (key, boolean)} & set(defaults))
 
 

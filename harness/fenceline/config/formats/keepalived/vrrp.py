@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
 
 OWNER_PRIORITY = 255  # the priority of the address owner, which nothing lowers
@@ -37,7 +38,7 @@ class VrrpInstance:
         """Whether strict compliance with the VRRP protocol is enabled."""
         strict_mode = self.block.last("strict_mode")
         if strict_mode is not None:
-            return strict_mode.value.lower() not in ("off", "false", "no")
+            return not booleans.KEEPALIVED.is_false(strict_mode.value)
         return any(True for _ in self._global("vrrp_strict"))
 
     @property

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.cluster_conf import shared_resources
 from fenceline.config.lint.diagnostic import Diagnostic, RULES, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
 from fenceline.config.lint.group_rules import run_group_rules
@@ -49,7 +50,7 @@ def cman_left_down(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     for service in (service for rm in root.all("rm") for service in rm.all("service", "vm")) if root else ():
         if service.get("recovery") == "disable":
             yield diagnostic_at(source.at(service.line), message=f"{service.get('name')}: recovery=disable: after a failure the service is stopped and stays down on all nodes")
-        if service.get("autostart") in ("0", "no"):
+        if booleans.RGMANAGER.is_false(service.get("autostart")):
             yield diagnostic_at(source.at(service.line), is_note=True,
                      message=f"{service.get('name')}: autostart is off: an administrator must start the service after the whole cluster starts")
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
@@ -152,7 +153,7 @@ def check_domain_ordered(config: SourceConfig, _budget: float) -> Iterator[Diagn
     source, elements = _elements(config)
     for element in elements:
         priorities = {node.get("priority") for node in element.all("failoverdomainnode")}
-        if element.tag == "failoverdomain" and len(priorities) > 1 and element.get("ordered", "0") in ("0", "no"):
+        if element.tag == "failoverdomain" and len(priorities) > 1 and booleans.RGMANAGER.is_false(element.get("ordered", "0")):
             yield diagnostic_at(source.at(element.line), message=f"{element.get('name')} has priorities, but ordered is off: they are ignored, and the service starts on any of its nodes")
 
 
@@ -165,7 +166,7 @@ def check_service_attributes(config: SourceConfig, _budget: float) -> Iterator[D
     for service in services:
         if service.get("recovery") not in _RECOVERY_POLICIES:
             yield diagnostic_at(source.at(service.line), message=f"{service.get('name')}: recovery={service.get('recovery')} is not one of {', '.join(_RECOVERY_POLICIES[1:])}: the service is only restarted on the node where it failed")
-        if service.get("exclusive", "0") not in ("0", "no") and len(services) >= len(config.members) > 1:
+        if not booleans.RGMANAGER.is_false(service.get("exclusive", "0")) and len(services) >= len(config.members) > 1:
             yield diagnostic_at(source.at(service.line),
                      message=f"{service.get('name')} is exclusive, and there are {len(services)} services on "
                           f"{len(config.members)} nodes: when a node is lost none is free for it")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
@@ -12,7 +13,7 @@ from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 _MANUAL = "corosync-qdevice(8)"
 #: {key: its valid values}
-_VALID_VALUES = {"tls": ("on", "off", "yes", "no", "1", "0", "true", "false", "required"), "mode": ("on", "sync", "off")}
+_VALID_VALUES = {"tls": (*booleans.QDEVICE.spellings, "required"), "mode": (*booleans.QDEVICE.spellings, "sync")}
 #: {timeout of the heuristics: (timeout of the device, which must be longer; its default in ms)}
 _TIMEOUT_LIMITS = {"timeout": ("timeout", 10_000), "sync_timeout": ("sync_timeout", 30_000)}
 _MIN_TIMEOUT_MS, _MAX_TIMEOUT_MS = 1_000, 120_000
@@ -66,10 +67,10 @@ def heuristics_say_nothing(config: SourceConfig, _budget: float) -> Iterator[Dia
         commands = [command for command in block.body or () if command.name.startswith("exec_")]
         if mode is not None and mode.value not in _VALID_VALUES["mode"]:
             yield diagnostic_at(corosync.at(mode), message=f"mode is {mode.value}, but must be on, sync or off: corosync-qdevice does not start")
-        elif commands and (mode is None or mode.value == "off"):
+        elif commands and (mode is None or booleans.QDEVICE.is_false(mode.value)):
             yield diagnostic_at(corosync.at(mode or block), *map(corosync.at, commands),
                      message="mode is off, which is the default: the heuristics never run")
-        elif mode is not None and mode.value != "off" and not commands:
+        elif mode is not None and not booleans.QDEVICE.is_false(mode.value) and not commands:
             yield diagnostic_at(corosync.at(mode), message=f"mode is {mode.value}, but there is no command (exec_NAME): in a partition, the device knows nothing about the clients' network")
         for key, (device_key, default_ms) in _TIMEOUT_LIMITS.items():
             timeout, device_timeout = _setting(block, key), _setting(device, device_key)

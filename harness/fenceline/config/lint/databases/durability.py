@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
@@ -14,11 +15,10 @@ from fenceline.config.source.source_config import SourceConfig
       "the active node loses its power while records are written")
 def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database or NFS export acknowledges writes before they are on disk."""
-    off = ("off", "false", "no", "0")
-    lossy = {"fsync": off, "full_page_writes": off, "innodb_doublewrite": off, "sync_binlog": ("0",),
-             "synchronous_commit": ("off",),
+    lossy = {"fsync": booleans.POSTGRESQL.false, "full_page_writes": booleans.POSTGRESQL.false, "innodb_doublewrite": booleans.MYSQL.false, "sync_binlog": ("0",),
+             "synchronous_commit": booleans.POSTGRESQL.false,
              "innodb_flush_log_at_trx_commit": ("0", "2"), "innodb_flush_method": ("nosync", "littlesync"),
-             "appendfsync": off}
+             "appendfsync": ("no",)}
     for resource in config.cib.resources if config.cib else ():
         if resource.type == "exportfs" and "async" in re.split(r"[,\s]+", resource.value("options")):
             yield diagnostic_at(resource.parameters["options"][1], message=f"{resource.id}: async acknowledges a write before it is on disk: a power cut loses it without the client noticing")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_REAL_SERVER_LOSS, cib_rule, diagnostic_at, rule
@@ -99,7 +100,7 @@ def replica_follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Dia
     """A PostgreSQL replica follows a fixed address or the wrong port, or replication is disabled."""
     databases, vips = promotable_postgresql(config), address_resources(config.cib)
     fixed_addresses = node_addresses(config)
-    disabling_values = {"wal_level": ("minimal",), "hot_standby": ("off", "false", "no", "0"), "max_wal_senders": ("0",)}
+    disabling_values = {"wal_level": ("minimal",), "hot_standby": booleans.POSTGRESQL.false, "max_wal_senders": ("0",)}
     for file in config.service_files if databases else ():
         text = file.source.text
         port = re.search(r"^\s*port\s*=\s*(\d+)", text, re.MULTILINE)

@@ -6,6 +6,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
@@ -19,7 +20,6 @@ _GALERA_REQUIREMENTS = {"binlog_format": ("row", "the other nodes end up with di
            "default_storage_engine": ("innodb", "tables of other engines are not replicated"),
            "innodb_autoinc_lock_mode": ("2", "writes on two nodes deadlock"),
            "wsrep_on": ("on", "nothing is replicated")}
-_CANONICAL_VALUES = {"1": "on", "true": "on", "yes": "on", "0": "off", "2": "2"}
 
 
 @rule("galera-refuses", "MariaDB, Galera Cluster: mandatory options", SHOWN_BY_POWER_LOSS)
@@ -33,7 +33,7 @@ def check_galera_options(config: SourceConfig, _budget: float) -> Iterator[Diagn
         is_galera = any(option.startswith("wsrep_") for option in options)
         for option, (required, consequence) in _GALERA_REQUIREMENTS.items() if is_galera or has_replicas else ():
             value, location = options.get(option, ("", ""))
-            if not value or value.lower() == required or _CANONICAL_VALUES.get(value.lower()) == required:
+            if not value or booleans.MYSQL.normalize(value.lower()) == required:
                 continue
             if is_galera or (option == "binlog_format" and value.lower() == "statement"):
                 yield diagnostic_at(location, message=f"{option} is {value}, but must be {required.upper()} for replication: {consequence}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_REJOIN, cib_rule, diagnostic_at
 from fenceline.config.lint.drbd.resource_view import drbd_resources
@@ -45,7 +46,7 @@ def drbd_clone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             for drbd in drbd_resources(config):
                 setting = drbd.all(("net",), "allow-two-primaries")
                 if drbd.block.words[1] == resource.value("drbd_resource") and (
-                        not setting or setting[-1][1].value.lower() == "no"):
+                        not setting or booleans.DRBD.is_false(setting[-1][1].value)):
                     yield diagnostic_at(promoted_max[1], drbd.file.at(setting[-1][1] if setting else drbd.block), message=(
                         f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but {drbd.block.value} has no allow-two-primaries: DRBD refuses the second promotion"))
 

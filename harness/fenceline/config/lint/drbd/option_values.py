@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
@@ -15,7 +16,7 @@ _NO_FLUSH_CONSEQUENCE = "a power loss discards acknowledged writes, unless the d
 _HARMFUL_VALUES = {
     ("disk", "on-io-error"): {"pass_on": "a disk error is passed to the file system, which turns read-only although the peer has all data; detach continues with the peer's disk"},
     ("net", "ko-count"): {"0": "a peer that answers but whose disk hangs is never disconnected: writes hang on both nodes"},
-    **{("disk", option): {"no": _NO_FLUSH_CONSEQUENCE} for option in ("disk-flushes", "md-flushes")},
+    **{("disk", option): dict.fromkeys(booleans.DRBD.false, _NO_FLUSH_CONSEQUENCE) for option in ("disk-flushes", "md-flushes")},
     **{("disk", option): {"": _NO_FLUSH_CONSEQUENCE} for option in ("no-disk-flushes", "no-md-flushes")}}
 #: The valid values for each (section, option).
 _VALID_VALUES = {("disk", "fencing"): ("dont-care", "resource-only", "resource-and-stonith"),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.convert.drbd import device_paths
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, SHOWN_BY_REPLICATION_LOSS, diagnostic_at, rule
@@ -144,7 +145,7 @@ def drbd_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     mounted = {device: fstype for device, fstype, _ in mounted_devices(config)}
     for resource in drbd_resources(config):
         settings = resource.all(("net",), "allow-two-primaries")
-        if not settings or settings[-1][1].value.lower() == "no":
+        if not settings or booleans.DRBD.is_false(settings[-1][1].value):
             continue
         fstypes = {mounted[device] for device in device_paths(resource.block) if device in mounted}
         primitives = config.cib.resources if config.cib else []

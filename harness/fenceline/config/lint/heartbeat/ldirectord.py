@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
@@ -92,7 +93,7 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             yield diagnostic_at(location, message=f"virtual={server.address}: checktype={kind}: " + (
                 "no server is ever used" if kind == "off" else "clients are also sent to a server that is down"))
     quiescent = [(location, persistent) for server in virtual_servers(config) for value, location in [server.last("quiescent")]
-             if value == "yes" and (persistent := server.last("persistent"))[0]]
+             if booleans.LDIRECTORD.is_true(value) and (persistent := server.last("persistent"))[0]]
     if quiescent:
         yield diagnostic_at(*(location for location, _ in quiescent), *(location for _, (_, location) in quiescent),
                  message=f"quiescent=yes with persistent={quiescent[0][1][0]}: clients stay assigned to a server after it has failed")

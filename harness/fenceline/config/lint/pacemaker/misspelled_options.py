@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.formats.cib.values import BOOLEANS, Settings
+from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.values import Settings
 from fenceline.config.lint.diagnostic import Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_parameters import PARAMETERS
 from fenceline.config.source.cib_view import Cib
@@ -127,7 +128,7 @@ def word_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 other] and option not in known), "")
             if right_section:
                 yield diagnostic_at(location, message=f"{prefix}{option} belongs in {right_section}: it is ignored here, and the default applies")
-            valid_values = BOOLEANS if option in _KNOWN_NAMES["booleans"] else VALID_VALUES.get(option, ())
+            valid_values = booleans.PACEMAKER.spellings if option in _KNOWN_NAMES["booleans"] else VALID_VALUES.get(option, ())
             is_checked = known in (_KNOWN_NAMES["properties"], _KNOWN_NAMES["meta"], _KNOWN_NAMES["LVM-activate"])
             if is_checked and valid_values and value and value[0] != "#" and value.lower() not in valid_values:
                 yield diagnostic_at(location, message=f"{prefix}{option} is {value}, which is not one of {', '.join(valid_values)}: it is ignored, and the default applies")

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.values import BOOLEANS
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 
 #: The valid values for each (agent, parameter).
-_PARAMETER_VALUES = {**{(type_, word): BOOLEANS for type_ in ("SAPHana", "SAPHanaController")
+_PARAMETER_VALUES = {**{(type_, word): booleans.PACEMAKER.spellings for type_ in ("SAPHana", "SAPHanaController")
               for word in ("AUTOMATED_REGISTER", "PREFER_SITE_TAKEOVER")},
-           **{("SAPInstance", word): BOOLEANS for word in ("IS_ERS", "AUTOMATIC_RECOVER")},
+           **{("SAPInstance", word): booleans.PACEMAKER.spellings for word in ("IS_ERS", "AUTOMATIC_RECOVER")},
            ("pgsql", "rep_mode"): ("none", "async", "sync", "slave"), ("portblock", "action"): ("block", "unblock"),
            ("portblock", "protocol"): ("tcp", "udp"),
            ("iSCSITarget", "implementation"): ("iet", "tgt", "lio", "lio-t", "scst"),

@@ -6,6 +6,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
@@ -67,7 +68,7 @@ def samba_not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagno
     uses_ctdb = bool(agents) or any(_ctdb_confs(config))
     for smb_conf in _smb_confs(config):
         value, location = smb_conf.options.get(("global", "clustering"), ("no", smb_conf.sections["global"]))
-        is_on = value.lower() in ("yes", "true", "1", "on")
+        is_on = booleans.SAMBA.is_true(value)
         if uses_ctdb and not is_on and not agent_enables_it:
             yield diagnostic_at(location, message="clustering is off, but the nodes use CTDB: each Samba knows only its own locks and users, so two clients can write to one file")
         elif is_on and not uses_ctdb and resources and any(re.search(r"smb|samba", resource.type) for resource in resources):
@@ -82,7 +83,7 @@ def samba_shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         interfaces, location = smb_conf.options.get(("global", "interfaces"), ("", ""))
         bind_only, _ = smb_conf.options.get(("global", "bind interfaces only"), ("no", ""))
         entries = re.split(r"[,\s]+", interfaces)
-        if bind_only.lower() not in ("yes", "true", "1") or not all(re.match(r"lo$|\d+\.", entry) for entry in entries):
+        if not booleans.SAMBA.is_true(bind_only) or not all(re.match(r"lo$|\d+\.", entry) for entry in entries):
             continue  # an interface name includes all addresses on that interface
         fixed_addresses = {entry.partition("/")[0] for entry in entries} & node_addresses(config)
         if fixed_addresses or not any(_is_in_network(address, entry) for address in vips for entry in entries):
@@ -97,7 +98,7 @@ def samba_started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagno
     locations = [resource.parameters["ctdb_manages_samba"][1] for resource in config.cib.resources
             if resource.type == "CTDB" and is_true(resource.parameters, "ctdb_manages_samba", False)]
     locations += [location for ctdb_conf in _ctdb_confs(config) for (_, key), (value, location) in ctdb_conf.options.items()
-             if key == "ctdb_manages_samba" and value.lower() in ("yes", "true", "1")]
+             if key == "ctdb_manages_samba" and booleans.CTDB_VARIABLES.is_true(value)]
     if units and locations:
         yield diagnostic_at(*locations, *(resource.location for resource in units),
                  message=f"both CTDB and {units[0].id} start Samba: when one of them stops it, the other sees a failure")

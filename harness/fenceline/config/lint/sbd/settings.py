@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_HANG, cib_rule, diagnostic_at, rule
 from fenceline.config.source.fence_devices import is_sbd
@@ -122,5 +123,5 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                               device.parameters), sysconfig.at(line),
                          message=f"{device.id} writes to {' '.join(sorted(written))}, but the nodes read {' '.join(sorted(watched))}: no node sees the poison pill")
     for line, values in sysconfig.all("sbd_pacemaker") if sysconfig else ():
-        if values and values[0].lower() in ("no", "false", "0", "off"):
+        if values and booleans.SBD.is_false(values[0]):
             yield diagnostic_at(sysconfig.at(line), message="SBD_PACEMAKER is off, so sbd ignores the cluster's state: a healthy node that loses its disk resets itself, and a node that loses quorum keeps running")

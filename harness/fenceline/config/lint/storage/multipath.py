@@ -6,6 +6,7 @@ import contextlib
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.mounts import mounted_devices
@@ -88,7 +89,7 @@ def alias_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             similar = intended_name(match[1], unused) or (unused[0] if len(unused) == 1 and "-" not in match[1] else "")
             if similar and not is_friendly_name:
                 yield diagnostic_at(location, aliases[similar], message=f"{resource.id}: {parameter} is {value}, but multipath.conf names the disk {similar}: the device does not exist")
-            elif is_friendly_name and friendly_settings and friendly_settings[-1].value in ("no", "0"):
+            elif is_friendly_name and friendly_settings and booleans.MULTIPATH.is_false(friendly_settings[-1].value):
                 yield diagnostic_at(location, friendly_settings[-1].location, message=f"{resource.id}: {parameter} is {value}, but user_friendly_names is off: multipath creates no device with that name")
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.cib.values import FALSE, parse_seconds
+from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
@@ -26,7 +27,7 @@ def nfs_waits(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(location, message=f"grace-time is {value} s: clients cannot open or lock files for that long after a failover. The default is {_DEFAULT_GRACE_S:g} s")
         disabled_versions = {key.removeprefix("vers"): setting_location for (section, key), (value, setting_location) in settings.items()
                if section == "nfsd" and re.match(r"vers[\d.]+$", key)
-               and value.lower() in FALSE}
+               and booleans.NFS.is_false(value)}
         for source, number, line in numbered_lines(config.files if disabled_versions else ()):
             match = re.search(r"(?:^[^#]*\snfs4?\s.*|type=[\"']?nfs4?\b.*|-t nfs4?\b.*)\b(?:nfs)?vers=([\d.]+)", line)
             mounts_vip = match and any(re.search(rf"(?<![\d.]){re.escape(address)}:", line) for address in vips)

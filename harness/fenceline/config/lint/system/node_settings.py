@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
@@ -21,7 +22,7 @@ def _has_shared_gfs2(config: SourceConfig) -> bool:
                                             and resource.value("fstype") == "gfs2" for resource in config.cib.resources)
 
 
-_READ_ONLY = r"(super[-_])?read[-_]only\s*=\s*(?i:1|on|true)\b"
+_READ_ONLY = rf"(super[-_])?read[-_]only\s*=\s*{booleans.MYSQL.true_pattern}\b"
 
 
 def _stays_read_only(config: SourceConfig) -> bool:
@@ -32,7 +33,7 @@ def _stays_read_only(config: SourceConfig) -> bool:
                for name in re.findall(r"^\s*notify\w*\s+[\"']?([^\s\"']+)", text, re.MULTILINE)}
     if (not all(re.search(rf"^\s*{_READ_ONLY}", text, re.MULTILINE) for text in servers)
             or scripts - {file.basename for file in config.files}
-            or any(re.search(r"read_only\s*=\s*(0|off|false)", text, re.IGNORECASE) for text in texts)):
+            or any(re.search(rf"read_only\s*=\s*{booleans.MYSQL.false_pattern}", text, re.IGNORECASE) for text in texts)):
         return False
     if config.cib is None:  # auto_increment_increment shows that both servers are meant to take writes
         return len(servers) > 1 and all(re.search(r"auto.increment.increment", text) for text in servers)
@@ -58,7 +59,7 @@ _HARMFUL_SETTINGS = (
     (r"SBD_TIMEOUT_ACTION\s*=\s*[\"']?(?!.*(reboot|off|crashdump))\S+", _has_fence_devices,
      "a node that loses its SBD disk is not reset"),
     (r"SBD_WATCHDOG_DEV\s*=\s*[\"']?/dev/(?!watchdog)\S+", _has_fence_devices, "this device is not a watchdog, so nothing resets the node"),
-    (r"SBD_WATCHDOG\s*=\s*[\"']?(no|false|off|0)\b", _has_fence_devices, "sbd uses no watchdog, so nothing resets the node"),
+    (rf"SBD_WATCHDOG\s*=\s*[\"']?{booleans.SBD.false_pattern}\b", _has_fence_devices, "sbd uses no watchdog, so nothing resets the node"),
     (r"ON_BOOT\s*=\s*[\"']?start", _uses_agent("VirtualDomain"),
      "a booting node starts its former virtual machines outside the cluster's control, so one can run on two nodes"),
     (r".*<driver\b[^>]*\bcache=[\"']unsafe", _uses_agent("VirtualDomain"),
@@ -67,7 +68,7 @@ _HARMFUL_SETTINGS = (
      "a booting node starts the instance outside the cluster's control, so it can run on two nodes"),
     (r"Restart_Program_\d+\s*=.*\$\(_(EN|ENQ|ER|ENQR)\)", _uses_agent("SAPInstance"),
      "the enqueue server is restarted locally and loses its locks. Use Start_Program to leave restarts to the cluster"),
-    (r".*\bpc\.ignore_(sb|quorum)\s*=\s*(true|yes|on|1)\b", lambda _: True,
+    (rf".*\bpc\.ignore_(sb|quorum)\s*=\s*{booleans.GALERA.true_pattern}\b", lambda _: True,
      "both sides of a network partition accept writes, and the writes of one side are discarded later"),
     (r"recovery_target_timeline\s*=\s*'?(current|\d+)", _uses_agent("pgsql", "pgsqlms"),
      "a replica stays on the timeline of the lost primary and does not follow the new one. Use latest"),

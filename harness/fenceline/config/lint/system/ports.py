@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
 from fenceline.config.source.line_files import read_ini
@@ -61,6 +62,6 @@ def nobody_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                     value):
                 yield diagnostic_at(location, maximum_location, message=f"{key} is {value}, but the maximum is {maximum}: the port range is empty")
         value, location = settings.get(("", "listen"), ("", ""))
-        if "vsftpd" in file.basename and value.upper() == "NO" and settings.get(("", "listen_ipv6"), ("", ""))[
-                0].upper() != "YES" and not any("inetd" in other_file.name for other_file in config.service_files):
+        listens_on_ipv6 = booleans.VSFTPD.is_true(settings.get(("", "listen_ipv6"), ("", ""))[0])
+        if "vsftpd" in file.basename and booleans.VSFTPD.is_false(value) and not listens_on_ipv6 and not any("inetd" in other_file.name for other_file in config.service_files):
             yield diagnostic_at(location, message="listen and listen_ipv6 are both off: vsftpd expects to be started by inetd and exits at once")

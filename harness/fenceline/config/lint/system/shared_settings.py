@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
@@ -24,7 +25,6 @@ _SHARED_SETTINGS = (
     *((r"smb\.conf", option, "?", _IDENTITY_CONSEQUENCE) for option in ("netbios_name", "workgroup", "realm", "security")),
     (r"idmapd\.conf", "domain", "?", "files are owned by the user nobody after a failover"),
 )
-_CANONICAL_VALUES = {"1": "on", "true": "on", "yes": "on", "0": "off", "false": "off", "no": "off"}
 
 
 @rule("settings-differ", "MySQL, smb.conf(5), idmapd.conf(5): the same on all servers", SHOWN_BY_NOTHING)
@@ -40,7 +40,7 @@ def check_settings_match(config: SourceConfig, _budget: float) -> Iterator[Diagn
             if match:
                 value = match[2].strip("'\"").lower()
                 settings.setdefault((input_file.basename, re.sub("[ -]", "_", match[1].lower())), {}).setdefault(
-                    input_file.node, []).append((_CANONICAL_VALUES.get(value, value), source.at(number)))
+                    input_file.node, []).append((booleans.MYSQL.normalize(value), source.at(number)))
     for file_pattern, option, default, consequence in _SHARED_SETTINGS:
         for (base, name), nodes in settings.items():
             if name != option or not re.fullmatch(file_pattern, base):
