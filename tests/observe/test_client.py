@@ -121,7 +121,7 @@ def silent(world, kind, connected=True, asked_every=None, asked=lambda question:
     def ask(target):
         question = client_module._Probe(target, NoSocket(), None, world.clock.now_ns())
         question.connected = connected
-        observer._asked[target].append(question)
+        observer._exclusive_nodes[target].append(question)
         asked(question)
     observer._ask = ask
     return observer
@@ -265,9 +265,9 @@ def test_outstanding_questions_are_bounded(world, monkeypatch):
     target, = observer.targets_of("web")
     observer.start()
     world.clock.sleep(10)
-    assert len(observer._asked[target]) == 5
+    assert len(observer._exclusive_nodes[target]) == 5
     observer.stop()
-    assert len(observer._asked[target]) == 0
+    assert len(observer._exclusive_nodes[target]) == 0
 
 
 def test_wait_answering_says_what_came_instead(log, loop, server):

@@ -6,15 +6,13 @@ import re
 from typing import Any
 
 from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.fence_devices import fence_targets, is_sbd
+from fenceline.config.source.fence_devices import PDU_AGENTS, fence_targets, is_sbd
 from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.convert.fencelevels import devices_in
+from fenceline.config.convert.pacemaker.fence_levels import level_devices
 from fenceline.config.formats.names import identifier
 from fenceline.model.fencing import IPMI, SBD
 
-#: Agents of units whose outlets ours can be: asked as ``PDU_AGENT`` asks.
-PDUS = ("fence_apc_snmp", "fence_apc", "fence_eaton_snmp", "fence_ipdu", "fence_wti", "fence_raritan",
-        "fence_emerson", "fence_tripplite_snmp")
+#: The only agent that the virtual PDUs support.
 PDU_AGENT = "fence_apc_snmp"
 
 
@@ -28,37 +26,37 @@ class Pdus:
 
     def __init__(self, cib: Cib, layout: Layout) -> None:
         self._cib = cib
-        self.units: dict[str, str] = {}
+        self.pdu_of: dict[str, str] = {}
         self.raw: dict[str, dict[int, str]] = {}
         by_address: dict[str, str] = {}
         for device in cib.devices:
-            if device.type not in PDUS:
+            if device.type not in PDU_AGENTS:
                 continue
             plugged = {outlet: machine for host, outlet in _plugs(device) if (machine := layout.machine(host))}
             if not plugged:
                 continue
             address = device.value("ip") or device.value("ipaddr") or device.id
             pdu = by_address.setdefault(address, identifier(device.id, "pdu"))
-            self.units[device.id] = pdu
+            self.pdu_of[device.id] = pdu
             self.raw.setdefault(pdu, {}).update(plugged)
         levels = self.levels() if self.raw else []
         used = {name for level in levels for name in level}
         # In a topology, each level must cover all nodes. Otherwise the PDUs are treated as any other fence device.
         if self.raw.keys() - used or not all(self._fences_all(level, set(layout.names.values())) for level in levels):
-            self.units, self.raw = {}, {}
+            self.pdu_of, self.raw = {}, {}
 
     def levels(self) -> list[list[str]]:
         """Return the devices of each level: as in the fencing topology, or else BMCs before PDUs."""
         by_index: dict[int, list[str]] = {}
         known = {device.id: device for device in self._cib.devices}
         for level in (level for block in self._cib.root.all("fencing-topology") for level in block.all("fencing-level")):
-            for name in devices_in(level):
+            for name in level_devices(level):
                 if name in known and level.get("index").isdigit():
                     by_index.setdefault(int(level.get("index")), []).append(self._kind(known[name]))
         levels = [list(dict.fromkeys(by_index[index])) for index in sorted(by_index)]
         if levels:
             return levels[:9]
-        others = [self._kind(device) for device in self._cib.devices if device.id not in self.units]
+        others = [self._kind(device) for device in self._cib.devices if device.id not in self.pdu_of]
         return [*([list(dict.fromkeys(others))] if others else []), sorted(self.raw)]
 
     def _fences_all(self, level: list[str], machines: set[str]) -> bool:
@@ -66,7 +64,7 @@ class Pdus:
             machine for pdu in level for machine in self.raw[pdu].values()}
 
     def _kind(self, device: Primitive) -> str:
-        return self.units.get(device.id) or (SBD if is_sbd(device) else IPMI)
+        return self.pdu_of.get(device.id) or (SBD if is_sbd(device) else IPMI)
 
     def fencing(self) -> dict[str, Any]:
         """Return the PDUs' keys of the topology's ``fencing``. Empty if there is no PDU."""

@@ -11,11 +11,11 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from fenceline.config.formats import booleans
-from fenceline.config.convert.cib import import_cib
+from fenceline.config.convert.pacemaker.cib import import_cib
 from fenceline.config.convert.cluster_conf_cib import KNOWN_ATTRIBUTES, CibTranslation, TranslatedService, status_action
 from fenceline.config.convert.cman import note_cman_settings, note_unknown_attributes
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.fencedevices import REACHED_BY
+from fenceline.config.convert.pacemaker.fence_devices import CONNECTION_PARAMETERS
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs, set_pairs
 from fenceline.config.formats.cluster_conf import as_corosync_conf, by_name, is_flag_set, section_items, service_resources, shared_resources
@@ -28,7 +28,7 @@ _SECTIONS = ("cman", "clusternodes", "fencedevices", "fence_daemon", "totem", "q
 #: By element: the attributes that reach the topology, have no effect on failover, or get a note of their own.
 _KNOWN = KNOWN_ATTRIBUTES | {
     "service": {"name", "domain", "recovery", "autostart", "exclusive", "depend", "depend_mode"},
-    "device": {"name", "delay", "action", "option", *REACHED_BY},
+    "device": {"name", "delay", "action", "option", *CONNECTION_PARAMETERS},
     "nfsclient": {"name", "ref", "path", "options", "fsid"}, "drbd": {"name", "ref", "resource"},
     **dict.fromkeys(("fs", "clusterfs"), KNOWN_ATTRIBUTES["fs"] | {"force_fsck"})}
 _RECOVERY_POLICIES = ("restart", "relocate", "restart-disable", "disable")

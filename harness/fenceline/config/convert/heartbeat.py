@@ -7,7 +7,7 @@ from typing import Any
 
 from fenceline.config.formats import booleans
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.fencedevices import PRETENDERS, but_safe
+from fenceline.config.convert.pacemaker.fence_devices import DUMMY_AGENTS, stronger_fencing_remark
 from fenceline.config.formats.ha_cf import MEDIA, IRRELEVANT_DIRECTIVES, HaCfLine, parse_ha_cf, runs_pacemaker
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.formats.names import identifier, is_address
@@ -232,13 +232,13 @@ def _import_fencing(draft: Draft, settings: dict[str, list[HaCfLine]]) -> None:
         draft.note(from_hosts[0].location, f"only {hosts.pop()} can fence: in the topology both nodes can")
     kinds = [[*line.text.split(), "nothing", "nothing"][type_index] for _, type_index, line in devices]
     for (directive, _, line), kind in zip(devices, kinds, strict=True):
-        if set(kinds) <= set(PRETENDERS):
+        if set(kinds) <= set(DUMMY_AGENTS):
             draft.note(line.location, f"{directive}: {kind} reports a node as off without switching it off: the topology has no fencing either")
             continue
         draft.raw["fencing"] = {"method": "ipmi"}
         if "ipmi" not in kind:
             draft.note(line.location, f"{directive}: STONITH by {kind}: replaced by a virtual BMC and external/ipmi"
-                                   + but_safe(kind))
+                                   + stronger_fencing_remark(kind))
 
 
 def _convert_resource(draft: Draft, entry: str, location: str, group: list[dict[str, Any]]) -> dict[str, Any] | None:

@@ -7,7 +7,7 @@ import re
 from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.convert.fencedevices import IPMI, hosts_in
+from fenceline.config.convert.pacemaker.fence_devices import IPMI_AGENTS as IPMI, parse_targets
 from fenceline.config.formats.names import identifier
 
 #: Agents that log in to a remote manager before each command, and how long the login takes.
@@ -23,6 +23,9 @@ _POWER_CYCLE_TIMES_S = {"ipmi": 8.0, "pdu": 8.0}
 #: Agents that a virtual BMC can serve, and their parameter names for its address.
 IPMI_AGENTS = (*IPMI, "fence_ilo_ssh")
 ADDRESS_PARAMETERS = ("ip", "ipaddr", "hostname")
+#: Agents of power distribution units.
+PDU_AGENTS = ("fence_apc_snmp", "fence_apc", "fence_eaton_snmp", "fence_ipdu", "fence_wti", "fence_raritan",
+        "fence_emerson", "fence_tripplite_snmp")
 _SBD_AGENTS = ("external/sbd", "fence_sbd")
 #: Agents that revoke a node's disk access with SCSI persistent reservations, and leave it powered on.
 RESERVATION_AGENTS = ("fence_scsi", "fence_mpath")
@@ -33,7 +36,7 @@ NON_ISOLATING_AGENTS = ("fence_kdump", "fence_heuristics_ping")
 def fence_targets(device: Primitive) -> list[str]:
     """Return the nodes that the device is configured to fence."""
     listed = next(filter(None, map(device.value, ("pcmk_host_list", "hostlist", "hostname", "nodename"))), "")
-    return hosts_in(listed, device.value("pcmk_host_map"))
+    return parse_targets(listed, device.value("pcmk_host_map"))
 
 
 def single_member(config: SourceConfig, names: list[str]) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.fencedevices import hosts_in
+from fenceline.config.convert.pacemaker.fence_devices import parse_targets
 
 
 def correct_misspelled_node(cib: Cib, members: Sequence[str], corosync: Directive | None,
@@ -22,7 +22,7 @@ def correct_misspelled_node(cib: Cib, members: Sequence[str], corosync: Directiv
         (name in the node list, intended name, location of the typo), or None if no member is misspelled.
     """
     listed = dict(cib.nodes)
-    used = [host for device in cib.devices for host in hosts_in(
+    used = [host for device in cib.devices for host in parse_targets(
         device.value("pcmk_host_list") or device.value("hostlist"), device.value("pcmk_host_map"))]
     used += [constraint.get("node") for constraint in cib.constraints("rsc_location") if constraint.get("node")]
     if corosync is not None:

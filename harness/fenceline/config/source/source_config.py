@@ -23,7 +23,7 @@ from fenceline.config.source.line_files import (
 from fenceline.config.source.misspelled_node import correct_misspelled_node
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.formats.blocks import Directive, parse_blocks
-from fenceline.config.convert.cib import mentioned
+from fenceline.config.convert.pacemaker.cib import infer_members
 from fenceline.config.formats.cluster_conf import as_corosync_conf, has_services
 from fenceline.config.convert.pacemaker.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.formats.crm.truncation import is_truncated
@@ -351,7 +351,7 @@ def _check_complete(config: SourceConfig) -> None:
         if not config.members or addresses:
             hosts = [host for file in config.drbd for block in file.root.all("resource") for on in block.all("on")
                      for host in on.words[1:]]
-            config.members_inferred_from, names = mentioned(cib.root, dict.fromkeys(hosts), addresses)
+            config.members_inferred_from, names = infer_members(cib.root, dict.fromkeys(hosts), addresses)
             if names:
                 cib.set_nodes(names)
         if not config.members:

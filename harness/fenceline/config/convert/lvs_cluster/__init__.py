@@ -1,0 +1,1 @@
+"""Convert a keepalived configuration to a topology."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from fenceline.config.convert.cib import BESIDE, corosync_of, import_cib
+from fenceline.config.convert.pacemaker.cib import COMPANION_KINDS, find_corosync_conf, import_cib
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.formats.blocks import Directive
@@ -15,12 +15,12 @@ from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 
 
 def _convert_crm(draft: Draft, files: Files) -> None:
-    source, corosync = files["crm"][0], corosync_of(draft, files)
+    source, corosync = files["crm"][0], find_corosync_conf(draft, files)
     import_cib(draft, source, parse_crm(draft, source), corosync)
 
 
 register_file_kind(FileKind(
-    name="crm", order=70, label="crm shell text (crm configure show)", precedence=1, read=_convert_crm, companions=BESIDE,
+    name="crm", order=70, label="crm shell text (crm configure show)", precedence=1, read=_convert_crm, companions=COMPANION_KINDS,
     concatenates=True,
     pattern=re.compile(rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
                      r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
@@ -30,7 +30,7 @@ register_file_kind(FileKind(
 
 
 def _convert_pcs(draft: Draft, files: Files) -> None:
-    source, corosync = files["pcs"][0], corosync_of(draft, files)
+    source, corosync = files["pcs"][0], find_corosync_conf(draft, files)
     root, setup = parse_pcs(draft, source, with_timeouts=False)
     if setup is not None and corosync is None:
         corosync = (source, setup)
@@ -38,7 +38,7 @@ def _convert_pcs(draft: Draft, files: Files) -> None:
 
 
 register_file_kind(FileKind(
-    name="pcs", order=80, label="a script of pcs commands", precedence=2, read=_convert_pcs, companions=BESIDE, concatenates=True,
+    name="pcs", order=80, label="a script of pcs commands", precedence=2, read=_convert_pcs, companions=COMPANION_KINDS, concatenates=True,
     pattern=re.compile(rf"^\s*({HISTORY_PREFIX}|"
                      r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
                      r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
@@ -46,7 +46,7 @@ register_file_kind(FileKind(
 
 
 def _convert_pcs_config(draft: Draft, files: Files) -> None:
-    source, corosync = files["pcs config"][0], corosync_of(draft, files)
+    source, corosync = files["pcs config"][0], find_corosync_conf(draft, files)
     root, quorum_conf = parse_pcs_config(draft, source)
     if quorum_conf is not None and corosync is None:
         corosync = (source, quorum_conf)
@@ -58,5 +58,5 @@ def _convert_pcs_config(draft: Draft, files: Files) -> None:
 
 
 register_file_kind(FileKind(
-    name="pcs config", order=85, label="the output of pcs config", precedence=3, read=_convert_pcs_config, companions=BESIDE,
+    name="pcs config", order=85, label="the output of pcs config", precedence=3, read=_convert_pcs_config, companions=COMPANION_KINDS,
     pattern=re.compile(r"^Pacemaker Nodes:\s*$", re.MULTILINE)))

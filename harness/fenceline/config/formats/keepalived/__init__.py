@@ -1,0 +1,1 @@
+"""Preprocess keepalived.conf, and work out the effective settings of its VRRP instances."""

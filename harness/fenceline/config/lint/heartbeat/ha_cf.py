@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.convert.fencedevices import TOYS
+from fenceline.config.convert.pacemaker.fence_devices import TEST_ONLY_AGENTS
 from fenceline.config.convert.heartbeat import TIMES
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import Diagnostic, RULES, SHOWN_BY_COLD_START, SHOWN_BY_LINK_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
@@ -207,7 +207,7 @@ def heartbeat_toy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for file in config.ha_cf:
         for directive, plugin_index in (("stonith_host", 1), ("stonith", 0)):
             for line, arguments in file.all(directive):
-                if arguments[plugin_index:plugin_index + 1] and arguments[plugin_index] in TOYS:
+                if arguments[plugin_index:plugin_index + 1] and arguments[plugin_index] in TEST_ONLY_AGENTS:
                     yield diagnostic_at(file.at(line), message=f"{directive}: {arguments[plugin_index]} does not fence reliably and is meant for tests only")
 
 

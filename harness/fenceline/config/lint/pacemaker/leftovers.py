@@ -9,7 +9,7 @@ from datetime import datetime
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.placement import colocated_services
-from fenceline.config.convert.cib import until_restart
+from fenceline.config.convert.pacemaker.cib import transient_node_states
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.formats.xml_tree import Element, parse_xml
 
@@ -51,7 +51,7 @@ def check_standby_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagno
             if is_true(attributes, mode, False):
                 yield diagnostic_at(attributes[mode][1], message=f"{name} is in {mode}: it {effect}")
     source = config.cib.source if config.cib else None
-    for name, mode, _, line in until_restart(parse_xml(source)) if source and source.text.lstrip()[:1] == "<" else ():
+    for name, mode, _, line in transient_node_states(parse_xml(source)) if source and source.text.lstrip()[:1] == "<" else ():
         yield diagnostic_at(source.at(line), message=f"{name} is in {mode} until it restarts: it takes over nothing")
 
 

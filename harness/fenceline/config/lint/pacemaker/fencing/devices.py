@@ -11,13 +11,13 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHO
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.source.fence_devices import PDU_AGENTS
 from fenceline.config.formats.cib.values import is_true
-from fenceline.config.convert.fencedevices import IPMI
-from fenceline.config.convert.fencelevels import devices_in
+from fenceline.config.convert.pacemaker.fence_devices import IPMI_AGENTS
+from fenceline.config.convert.pacemaker.fence_levels import level_devices
 from fenceline.config.lint.addresses import address_resources
 from fenceline.config.lint.pacemaker.fencing.levels import level_targets
 
 #: Agents for a BMC, which controls only the machine that it is built into.
-BMC_AGENTS = (*IPMI, "fence_redfish", "fence_ilo", "fence_ilo2", "fence_ilo_ssh", "fence_ilo3_ssh", "fence_ilo4_ssh",
+BMC_AGENTS = (*IPMI_AGENTS, "fence_redfish", "fence_ilo", "fence_ilo2", "fence_ilo_ssh", "fence_ilo3_ssh", "fence_ilo4_ssh",
         "fence_ilo5_ssh",
         "fence_drac", "fence_drac5", "fence_rsa", "fence_amt", "fence_amt_ws", "external/riloe", "external/drac5",
         "external/ibmrsa", "external/ibmrsa-telnet")
@@ -78,7 +78,7 @@ def check_redundant_power(config: SourceConfig, _budget: float) -> Iterator[Diag
     pdus = {device.id: device for device in cib.devices if is_pdu(device.type)}
     levels: dict[str, list[tuple[str, set[str]]]] = {}
     for level in (level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")):
-        names = set(devices_in(level))
+        names = set(level_devices(level))
         for target in level_targets(cib, config.members, level)[1]:
             levels.setdefault(target, []).append((cib.at(level), names))
     for name in config.members:

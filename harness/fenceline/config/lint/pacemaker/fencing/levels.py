@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Cib, natural_number, short_name
 from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.fencelevels import devices_in
+from fenceline.config.convert.pacemaker.fence_levels import level_devices
 from fenceline.config.formats.xml_tree import Element
 
 
@@ -41,7 +41,7 @@ def check_isolating_device(config: SourceConfig, _budget: float) -> Iterator[Dia
     all_levels = [level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")]
     for node in config.members if cib.is_on("stonith-enabled", True) else ():
         node_levels = [level for level in all_levels if node in level_targets(cib, config.members, level)[1]]
-        names = {name for level in node_levels for name in devices_in(level)}
+        names = {name for level in node_levels for name in level_devices(level)}
         devices = [device for device in cib.devices if (device.id in names if node_levels else not fence_targets(device) or short_name(node) in {
             short_name(host) for host in fence_targets(device)})]
         if devices and all(device.type in NON_ISOLATING_AGENTS for device in devices):
@@ -57,11 +57,11 @@ def check_kdump_level(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     power_ids = {device.id for device in cib.devices if device.type not in NON_ISOLATING_AGENTS}
     all_levels = [level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")]
     for level in all_levels:
-        names = set(devices_in(level))
+        names = set(level_devices(level))
         earlier = [other for other in all_levels if natural_number(other.get("index")) < natural_number(level.get("index"))
                   and level_targets(cib, config.members, other) == level_targets(cib, config.members, level)]
-        first = next((other for other in earlier if power_ids & set(devices_in(other))), None)
-        if names and names <= kdump_ids and first is not None and not any(kdump_ids & set(devices_in(other))
+        first = next((other for other in earlier if power_ids & set(level_devices(other))), None)
+        if names and names <= kdump_ids and first is not None and not any(kdump_ids & set(level_devices(other))
                                                                       for other in earlier):
             yield diagnostic_at(cib.at(level), cib.at(first),
                      message=f"{' and '.join(sorted(names))} is tried only after {first.get('devices')} has failed: the node is powered off while it writes its dump")
@@ -75,7 +75,7 @@ def check_level_references(config: SourceConfig, _budget: float) -> Iterator[Dia
     all_levels = [level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")]
     named_targets = {short_name(level.get("target")) for level in all_levels if level.get("target")}
     for level in all_levels:
-        names = devices_in(level)
+        names = level_devices(level)
         description, nodes, locations = level_targets(cib, config.members, level)
         subject = f"the level {level.get('index')} of {description}"
         if missing := [name for name in names if name not in targets_by_device]:

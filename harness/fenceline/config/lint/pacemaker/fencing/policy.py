@@ -11,7 +11,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_PARTITION, 
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.placement import allowed_nodes, nothing_may_run, location_scores
 from fenceline.config.formats.cib.values import score_or_zero, parse_seconds
-from fenceline.config.convert.fencedevices import TOYS
+from fenceline.config.convert.pacemaker.fence_devices import TEST_ONLY_AGENTS
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.lint.pacemaker.unknown_references import unknown_nodes
@@ -48,7 +48,7 @@ def check_requires_fencing(config: SourceConfig, _budget: float) -> Iterator[Dia
 def check_test_agent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device uses an agent that is meant only for testing."""
     for device in config.cib.devices if config.cib else ():
-        if device.type in TOYS:
+        if device.type in TEST_ONLY_AGENTS:
             yield diagnostic_at(device.location, message=f"{device.id}: {device.type} does not reliably fence a node: it is meant only for testing")
 
 
