@@ -9,7 +9,7 @@ from fenceline.faults.cluster_handle import ClusterHandle
 from tests.fakecluster import ROOT
 from tests.test_imports import MODULES, imported
 
-DRAWING = re.search(r"^```text\n(.*?)^```$", (ROOT / "docs" / "architecture.md").read_text(), re.M | re.S)[1]
+DRAWING = re.search(r"^```text\n(.*?)^```$", (ROOT / "docs" / "explanation" / "architecture.md").read_text(), re.M | re.S)[1]
 #: The rooms of each row of the drawing, from the top.
 ROWS = [found for line in DRAWING.splitlines() if (found := re.findall(r"\[(\w+)\]", line))]
 

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 NAMED = re.compile(r"`([a-z_]+/[a-z_]+\.feature)`: ([^|(]+?)(?= \||  ?\(|$)", re.MULTILINE)
-PAGE = (ROOT / "docs" / "cts-lab.md").read_text()
+PAGE = (ROOT / "docs" / "reference" / "cts-lab.md").read_text()
 
 
 def missing(page: str) -> list[str]:

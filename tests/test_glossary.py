@@ -7,7 +7,7 @@ import re
 
 from tests.test_imports import MODULES, ROOT
 
-GLOSSARY = (ROOT / "docs" / "glossary.md").read_text()
+GLOSSARY = (ROOT / "docs" / "reference" / "glossary.md").read_text()
 #: Words that two classes have all the same, and why. Only ever shorter.
 TWICE = {
     "Fencing": "what a topology says of it, and one that took place",

@@ -22,7 +22,7 @@ from tests.scenario.test_plugin import CONFTEST
 CHECKOUT = Path(__file__).resolve().parents[1]
 #: What the wheel is made of, and where it is in it.
 PARTS = {"harness": "", "steps": "fenceline/steps/", "topologies": "fenceline/topologies/",
-         "features": "fenceline/features/"}
+         "features": "fenceline/features/", "docs": "fenceline/docs/"}
 #: Files that running leaves in those folders.
 MADE = shutil.ignore_patterns("__pycache__", "*.egg-info")
 FEATURE = """

@@ -1,0 +1,59 @@
+site_name: Fenceline
+site_description: Chaos and acceptance tests for high-availability clusters
+strict: true
+theme:
+  name: material
+  font: false  # no requests to other sites
+  features: [navigation.sections, content.code.copy]
+markdown_extensions:
+  - admonition
+  - pymdownx.superfences
+  - toc: {permalink: true}
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+nav:
+  - Home: index.md
+  - Tutorial: tutorial.md
+  - How-to guides:
+      - how-to/troubleshooting.md
+      - how-to/downtime.md
+      - how-to/lint.md
+      - how-to/adopt.md
+      - how-to/postgresql-nfs.md
+      - how-to/chaos.md
+      - how-to/replay.md
+      - how-to/ci.md
+      - how-to/allure.md
+      - how-to/kvm.md
+      - how-to/fleet.md
+      - how-to/own-image.md
+      - how-to/other-tools.md
+      - how-to/extend.md
+  - Reference:
+      - reference/commands.md
+      - reference/steps.md
+      - reference/faults.md
+      - reference/invariants.md
+      - reference/impacts.md
+      - reference/lint-rules.md
+      - reference/topology.md
+      - reference/shipped-topologies.md
+      - reference/chaos-files.md
+      - reference/configuration-input.md
+      - reference/run-folder.md
+      - reference/platforms.md
+      - reference/benchmarks.md
+      - reference/defects.md
+      - reference/seeded-defects.md
+      - reference/cts-lab.md
+      - reference/glossary.md
+  - Explanation:
+      - explanation/judging.md
+      - explanation/measurement.md
+      - explanation/virtual-time.md
+      - explanation/security.md
+      - explanation/architecture.md
+      - explanation/decisions.md
