@@ -1,4 +1,4 @@
-"""Clusters without a mistake, as text, and what the rules find when a line of them is changed."""
+"""Correct cluster configurations as text, and helpers that change them and run the lint rules."""
 
 from __future__ import annotations
 
@@ -140,7 +140,7 @@ SBD_CRM = "\n".join(line for line in CRM.replace("primitive fence-one stonith:fe
 SBD_CRM = SBD_CRM.replace("primitive pill stonith:external/sbd \\\n", "primitive pill stonith:external/sbd params "
                           "pcmk_delay_max=10s \\\n")
 SBD_CRM = SBD_CRM.replace("    op monitor interval=60s\n" * 2, "    op monitor interval=60s\n")
-#: Three nodes whose watchdogs are all the fencing that there is.
+#: Three nodes that are fenced only by their watchdogs.
 DISKLESS = """\
 node 1: one
 node 2: two
@@ -243,34 +243,39 @@ CLEAN = {
 }
 
 
-def read(files: dict[str, str]) -> SourceConfig:
-    """The cluster of these files."""
+def parse_config(files: dict[str, str]) -> SourceConfig:
+    """Parse ``files``, which is ``{name: text}``."""
     return read_source_config(classify_sources([Source(name, text) for name, text in files.items()]))
 
 
-def found(files: dict[str, str]) -> list[Diagnostic]:
-    """What the rules find in it."""
-    original = read(files)
-    return run_rules(original, failover_budget(original).total)
+def diagnose(files: dict[str, str]) -> list[Diagnostic]:
+    """Run all lint rules on ``files``."""
+    config = parse_config(files)
+    return run_rules(config, failover_budget(config).total)
 
 
-def case(name: str) -> SourceConfig:
-    """One of the cases."""
+def load_case(name: str) -> SourceConfig:
+    """Parse the fixture ``cases/<name>``."""
     return read_source_config(classify_sources([
         Source(str(path.relative_to(CASES / name)), read_source(str(path)).text)
         for path in sorted((CASES / name).rglob("*")) if path.is_file() and path.name != "expected.yaml"]))
 
 
-def marked(files: dict[str, str], *changes: dict[str, list[tuple[str, str]]]) -> tuple[dict[str, str], set[str],
+def apply_marked_changes(files: dict[str, str], *changes: dict[str, list[tuple[str, str]]]) -> tuple[dict[str, str], set[str],
                                                                                        set[str]]:
-    """(``files`` with all ``changes`` {file: [(text, what takes its place)]}, "$" for its end, the lines that had the
-    mark ``§``, those that had ``¤``)"""
+    """Apply ``changes`` to ``files``, and collect the lines that they mark.
+
+    Each change is ``{file: [(old text, new text)]}``. The old text "$" appends to the file.
+
+    Returns:
+        The files without marks, the locations marked with ``§``, and the locations marked with ``¤``.
+    """
     files = dict(files)
-    for told in changes:
-        for file, pairs in told.items():
+    for change in changes:
+        for file, pairs in change.items():
             for old, new in pairs:
                 assert old == "$" or old in files[file], (file, old)
                 files[file] = files.get(file, "") + new if old == "$" else files[file].replace(old, new)
-    places = {mark: {f"{file}:{number}" for file, text in files.items() for number, line in enumerate(
+    locations = {mark: {f"{file}:{number}" for file, text in files.items() for number, line in enumerate(
         text.splitlines(), 1) if mark in line} for mark in "§¤"}
-    return {file: text.replace("§", "").replace("¤", "") for file, text in files.items()}, places["§"], places["¤"]
+    return {file: text.replace("§", "").replace("¤", "") for file, text in files.items()}, locations["§"], locations["¤"]

@@ -3,7 +3,7 @@
 import pytest
 
 from fenceline.config.formats import booleans
-from tests.accept.clusters import COROSYNC, CRM, found
+from tests.accept.clusters import COROSYNC, CRM, diagnose
 
 SYNTAXES = {name: value for name, value in vars(booleans).items() if isinstance(value, booleans.BooleanSyntax)}
 
@@ -26,7 +26,7 @@ def test_formats_accept_different_spellings(name, text, expected):
 
 def reported_rules(name, text):
     """Return the ids of the rules that report a clean Pacemaker cluster with one more file."""
-    diagnostics = found({"crm.txt": CRM, "corosync.conf": COROSYNC, name: text})
+    diagnostics = diagnose({"crm.txt": CRM, "corosync.conf": COROSYNC, name: text})
     return {rule for diagnostic in diagnostics for rule in diagnostic.rule.split(", ")}
 
 

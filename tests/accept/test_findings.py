@@ -1,10 +1,10 @@
-"""Each rule, red and green: a clean cluster has no finding, and one changed line of it has just that one."""
+"""Lint rules on small configurations: a correct cluster has no diagnostic, and one changed line causes exactly one."""
 
 import pytest
 
-from tests.accept.clusters import CLEAN, COROSYNC, CRM, HA_CF, KEEPALIVED, KEEPALIVED_2, found
+from tests.accept.clusters import CLEAN, COROSYNC, CRM, HA_CF, KEEPALIVED, KEEPALIVED_2, diagnose
 
-THREE = ("    node {\n        name: two", "    node {\n        name: three\n        nodeid: 3\n        ring0_addr: "
+THIRD_NODE = ("    node {\n        name: two", "    node {\n        name: three\n        nodeid: 3\n        ring0_addr: "
          "1.1.1.3\n        ring1_addr: 1.1.2.3\n    }\n    node {\n        name: two")
 MORE_DRBD = """resource r1 {
     device /dev/drbd1;
@@ -14,8 +14,8 @@ MORE_DRBD = """resource r1 {
     on two { address 10.1.5.2:7789; }
 }
 """
-#: (the rule, the clean cluster, {file: [(text, what takes its place)]}, the word of the line that is to blame)
-RED = [
+#: (rule id, correct cluster, {file: [(old text, new text)]}, a word in the line that must be reported)
+DEFECTS = [
     ("fencing-off", "pacemaker", {"crm.txt": [("stonith-enabled=true", "stonith-enabled=false")]}, "stonith-enabled"),
     ("toy-fencing", "pacemaker", {"crm.txt": [("two stonith:fence_ipmilan", "two stonith:external/ssh")]}, "ssh"),
     ("no-fencing-delay", "pacemaker", {"crm.txt": [(" pcmk_delay_base=8s", "")]}, "primitive fence-one"),
@@ -181,7 +181,7 @@ RED = [
                                                       ' interval="2" tko="7"/>')]}, "quorumd"),
     ("cman-two-node", "cman", {"cluster.conf": [('expected_votes="3"/>',
                                                  'expected_votes="5" two_node="1"/><quorumd/>')]}, "two_node"),
-    # two outlets that are switched in turn: each supply comes back before the other goes
+    # The outlets are cycled one after the other, so each supply is back before the other goes off.
     ("cman-supplies-apart", "cman", {"cluster.conf": [
         ('<device name="f" port="b"/>', '\n<device name="u" port="1"/>\n<device name="v" port="1"/>\n'),
         ("<fencedevices>", '<fencedevices><fencedevice agent="fence_apc" name="u"/><fencedevice agent="fence_apc" '
@@ -394,7 +394,7 @@ RED = [
                           "monitor interval=60s\nfencing_topology one: fence-one two: dump,fence-two\nlocation home")]},
      "stonith-timeout"),
     *(("set-binds-nobody", "pacemaker", {"crm.txt": [("location home", "".join(
-        f"primitive ip{one} IPaddr2 params ip=10.1.4.8{one} op monitor interval=10s timeout=20s\n" for one in (1, 2))
+        f"primitive ip{defect} IPaddr2 params ip=10.1.4.8{defect} op monitor interval=10s timeout=20s\n" for defect in (1, 2))
         + f"{constraint}: ( ip1 ip2 )\nlocation home")]}, constraint)
       for constraint in ("colocation near inf", "colocation apart -inf", "order late Mandatory")),
     ("nfs-state-stays", "pacemaker", {"crm.txt": [("primitive web apache params configfile=/etc/apache2/apache2.conf", (
@@ -410,7 +410,7 @@ RED = [
 ]
 
 
-def changed(cluster, changes):
+def with_changes(cluster, changes):
     files = dict(CLEAN[cluster])
     for name, pairs in changes.items():
         for old, new in pairs:
@@ -423,24 +423,24 @@ def changed(cluster, changes):
 
 
 @pytest.mark.parametrize("cluster", CLEAN)
-def test_green_a_cluster_without_mistakes_has_no_finding(cluster):
-    assert found(CLEAN[cluster]) == []
+def test_a_correct_cluster_has_no_diagnostic(cluster):
+    assert diagnose(CLEAN[cluster]) == []
 
 
-@pytest.mark.parametrize(("rule", "cluster", "changes", "word"), RED, ids=[f"{one[0]}-{index}" for index, one
-                                                                          in enumerate(RED)])
-def test_red_a_mistake_is_found_where_it_is_and_nothing_else(rule, cluster, changes, word):
-    files = changed(cluster, changes)
-    told = found(files)
-    assert [one.rule for one in told] == [rule]
-    name, _, line = told[0].location.rpartition(":")
+@pytest.mark.parametrize(("rule", "cluster", "changes", "word"), DEFECTS, ids=[f"{defect[0]}-{index}" for index, defect
+                                                                          in enumerate(DEFECTS)])
+def test_a_defect_gives_one_diagnostic_at_its_line(rule, cluster, changes, word):
+    files = with_changes(cluster, changes)
+    diagnostics = diagnose(files)
+    assert [diagnostic.rule for diagnostic in diagnostics] == [rule]
+    name, _, line = diagnostics[0].location.rpartition(":")
     assert word in files[name].splitlines()[int(line) - 1]
 
 
 def test_three_nodes_need_no_delay():
-    files = changed("pacemaker", {"corosync.conf": [THREE, ("    two_node: 1\n", ""), ("votes: 2", "votes: 3")],
+    files = with_changes("pacemaker", {"corosync.conf": [THIRD_NODE, ("    two_node: 1\n", ""), ("votes: 2", "votes: 3")],
                                   "crm.txt": [("node 2: two", "node 2: two\nnode 3: three"),
                                               (" pcmk_delay_base=8s", ""),
                                               ("two stonith:fence_ipmilan", "two stonith:fence_vmware_soap"),
                                               ("pcmk_host_list=two", 'pcmk_host_list="two three"')]})
-    assert found(files) == []
+    assert diagnose(files) == []

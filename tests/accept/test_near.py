@@ -1,4 +1,4 @@
-"""Mistakes said in another way, which must be found, and what looks like a mistake and is none."""
+"""Variants of defects that the lint rules must still report, and similar configurations that they must accept."""
 
 import re
 from itertools import combinations
@@ -8,12 +8,12 @@ import pytest
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
-from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, read
-from tests.accept.test_findings import THREE, changed, found
+from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, parse_config
+from tests.accept.test_findings import THIRD_NODE, with_changes, diagnose
 from tests.importers.files import DATA
 
-#: (the rule, the clean cluster, {file: [(text, what takes its place)]})
-OTHERWISE = [
+#: (rule id, correct cluster, {file: [(old text, new text)]})
+DEFECT_VARIANTS = [
     ("fencing-off", "pacemaker", {"crm.txt": [("stonith-enabled=true", "fencing-enabled=no")]}),
     ("no-fencing-delay", "pacemaker", {"crm.txt": [("pcmk_delay_base=8s", "pcmk_delay_base=0s")]}),
     ("delay-wrong-way", "pacemaker", {"crm.txt": [("location home g 50: one",
@@ -23,14 +23,14 @@ OTHERWISE = [
     ("delay-wrong-way", "pacemaker", {"crm.txt": [("location home g 50: one", "location home { ip web } 50: two")]}),
     ("device-on-its-own-node", "pacemaker", {"crm.txt": [("location not-one fence-one -inf: one",
                                                           "location not-one fence-one 100: one")]}),
-    # there is no avoiding by less than 0: who may run nothing when the other is lost is banned
+    # A node that may run nothing when the other is lost counts as banned.
     ("no-other-node", "pacemaker", {"crm.txt": [("location home g 50: one", "location away g -100: two")]}),
     ("device-nowhere", "pacemaker", {"crm.txt": [("location not-one fence-one -inf: one",
                                                   "location not-one fence-one rule -inf: #uname ne nobody")]}),
     ("device-nowhere", "pacemaker", {"crm.txt": [("location not-two fence-two -inf: two",
                                                   "location x /fence-two/ -inf: one\nlocation y fence-two "
                                                   "-inf: two")]}),
-    # the ban stands at the wrong node: only who is to be fenced could use it
+    # The ban is on the wrong node, so only the target could use the device.
     ("device-nowhere", "pacemaker", {"crm.txt": [("fence-one -inf: one", "fence-one -inf: two")]}),
     ("expected-votes", "pacemaker", {"corosync.conf": [(
         "    two_node: 1\n", "    device {\n        model: net\n        votes: 1\n    }\n")]}),
@@ -57,7 +57,7 @@ OTHERWISE = [
     ("sbd-msgwait", "sbd", {"dump.txt": [("(watchdog) : 10", "(watchdog) : 11")]}),
     ("drbd-not-fenced", "drbd", {"r0.res": [("fencing resource-and-stonith", "fencing dont-care")]}),
     ("database-not-durable", "database", {"postgresql.conf": [("fsync = on", "synchronous_commit = 'off'")]}),
-    # directors know each other's instances by their ids, whatever they call them
+    # Directors match instances by router id, whatever their names.
     ("weight-cannot-matter", "keepalived", {"lb2/keepalived.conf": [("vrrp_instance V", "vrrp_instance W")],
                                             "lb1/keepalived.conf": [("weight -60", "weight -20")]}),
     ("directors-differ", "keepalived", {"lb2/keepalived.conf": [("vrrp_instance V", "vrrp_instance W"),
@@ -72,22 +72,22 @@ OTHERWISE = [
     ("one-bmc-for-all", "pacemaker", {"crm.txt": [
         ("two stonith:fence_ipmilan", "two stonith:external/riloe"),
         ("ip=10.1.9.2 username=u password=p pcmk_host_list=two", 'ilo_hostname=ilo-1 hostlist="one two"')]}),
-    # the group with the disk has an address, too
+    # The group with the disk has an address too.
     ("colocation-without-order", "pacemaker", {"crm.txt": [
         ("group g vg fs ip web", "group g vg fs ip\ncolocation there inf: web g")]}),
-    # pcs adds no timeout to an operation that is given: the default holds
+    # pcs adds no timeout to an explicit operation, so the default applies.
     ("short-timeout", "gfs2", {"setup.sh": [("pcs property", "pcs resource op defaults timeout=10s\npcs property")]}),
     ("booth-members", "booth", {"booth.conf": [("site = 10.2.4.70", "site = 10.1.4.70")]}),
-    # no failure is ever too many, not even a start that fails
+    # No failure reaches the threshold, not even a failed start.
     ("start-tried-for-ever", "pacemaker", {"crm.txt": [("migration-threshold=3 failure-timeout=300s",
                                                         "migration-threshold=0")]}),
-    # DRBD 9 is promoted by who mounts it
+    # DRBD 9 promotes automatically on the node that mounts it.
     ("drbd-not-fenced", "pacemaker", {"crm.txt": [("device=/dev/vg/www", "device=/dev/drbd0"), ("group g vg fs", (
         "group g fs")), ("primitive vg LVM-activate params vgname=vg vg_access_mode=system_id \\\n"
                          "    op start timeout=90s op stop timeout=90s op monitor interval=30s timeout=90s\n", "")],
                                       "r0.res": [("", "resource r0 {\n device /dev/drbd0;\n}\n")]}),
 ]
-NEAR = [
+LOOKALIKES = [
     *(("pacemaker", {"crm.txt": [("web apache params configfile=/etc/apache2/apache2.conf", f"web systemd:{name}"), (
         "start timeout=60s op stop timeout=60s op monitor interval=10s", (
             "start timeout=100s op stop timeout=100s op monitor interval=10s"))]})
@@ -110,20 +110,20 @@ NEAR = [
                           "options { quorum majority; }"), ("resource r0 {", (
         "resource r0 {\n    connection-mesh { hosts one two three; }\n    on three { address 10.1.5.3:7788; disk none; "
         "}"))]}),
-    # addresses need no order among themselves
+    # Addresses need no order among themselves.
     ("pacemaker", {"crm.txt": [("rsc_defaults", (
         "primitive ip2 IPaddr2 params ip=10.1.4.81 op monitor interval=10s timeout=20s\n"
         "primitive ip3 IPaddr2 params ip=10.1.4.82 op monitor interval=10s timeout=20s\n"
         "group more ip2 ip3 meta ordered=false priority=1.0\nrsc_defaults"))]}),
-    # its replicas are all the same, and the firewall is where the address is
+    # The replicas are identical, and the firewall runs where the address is.
     ("pacemaker", {"crm.txt": [("rsc_defaults", (
         "primitive track conntrackd op start timeout=30s op stop timeout=30s op monitor interval=20s timeout=20s \\\n"
         "    op monitor interval=10s timeout=20s role=Promoted\nclone tracks track meta promotable=true notify=true "
         "interleave=true\ncolocation there inf: tracks:Promoted g\nrsc_defaults"))]}),
     ("cman", {"cluster.conf": [("<rm>", '<rm><resources><ip address="10.1.4.90"/></resources>')]}),
-    # one alone stays where it is, as crm_simulate says
+    # A single service stays where it is, as crm_simulate confirms.
     ("pacemaker", {"crm.txt": [("location home g 50: one\n", ""), ("resource-stickiness=100", "priority=0")]}),
-    # a page that lies beside the files ends its sentences
+    # A text page among the files has full stops after its paths.
     ("pacemaker", {"README.md": [("", "# Intranet\n\nThe site's pages are in /srv/www. Its logs are not.\n")]}),
     ("pacemaker", {"crm.txt": [("stonith-enabled=true", "stonith-enabled=TRUE")]}),
     ("pacemaker", {"crm.txt": [("two stonith:fence_ipmilan", "two stonith:external/libvirt"), (
@@ -138,7 +138,7 @@ NEAR = [
     ("pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=20s"), (
         "username=u", "power_wait=15 pcmk_reboot_timeout=120 pcmk_off_timeout=120 username=u")]}),
     ("pacemaker", {"corosync.conf": [("two_node: 1", "two_node: 1\n    wait_for_all: 1")]}),
-    ("pacemaker", {"corosync.conf": [THREE, ("    two_node: 1\n", "    wait_for_all: 0\n"), ("votes: 2", "votes: 3")],
+    ("pacemaker", {"corosync.conf": [THIRD_NODE, ("    two_node: 1\n", "    wait_for_all: 0\n"), ("votes: 2", "votes: 3")],
                    "crm.txt": [("node 2: two", "node 2: two\nnode 3: three"),
                                ("two stonith:fence_ipmilan", "two stonith:fence_vmware_soap"),
                                ("pcmk_host_list=two", 'pcmk_host_list="two three"')]}),
@@ -166,15 +166,16 @@ NEAR = [
     ("heartbeat", {"two/haresources": [("one 10.1.4.80 ", "# the pair\none   10.1.4.80 \\\n    ")]}),
     ("cman", {"cluster.conf": [('expected_votes="3"', 'expected_votes="3" broadcast="yes"')]}),
     ("database", {"postgresql.conf": [("fsync = on", "#fsync = off")]}),
-    ("pacemaker", {"corosync.conf": [("10.1.2.1", "10.1.1.5"), ("10.1.2.2", "10.1.1.6")]}),  # two cables, /30 each
+    # Two direct cables, each a /30.
+    ("pacemaker", {"corosync.conf": [("10.1.2.1", "10.1.1.5"), ("10.1.2.2", "10.1.1.6")]}),
     ("pacemaker", {"corosync.conf": [("10.1.2.1", "10.1.1.101"), ("10.1.2.2", "10.1.1.102")]}),
     ("pacemaker", {"corosync.conf": [("10.1.2.1", "one-b"), ("10.1.2.2", "two-b")]}),
-    ("pacemaker", {"corosync.conf": [THREE, ("    two_node: 1\n", "    auto_tie_breaker: 1\n    wait_for_all: 1\n"),
+    ("pacemaker", {"corosync.conf": [THIRD_NODE, ("    two_node: 1\n", "    auto_tie_breaker: 1\n    wait_for_all: 1\n"),
                                      ("votes: 2", "votes: 3"), ("3000\n    consensus: 3600", "1000")],
                    "crm.txt": [("node 2: two", "node 2: two\nnode 3: three"),
                                ("two stonith:fence_ipmilan", "two stonith:fence_vmware_soap"),
                                ("pcmk_host_list=two", 'pcmk_host_list="two three"')]}),
-    ("pacemaker", {"crm.txt": [("group g", "".join(  # each node has one of its own
+    ("pacemaker", {"crm.txt": [("group g", "".join(  # Each node has its own.
         f"primitive ip{node} IPaddr2 params ip=10.1.4.8{number} op monitor interval=10s timeout=20s\n"
         f"location only-{node} ip{node} -inf: {other}\n" for number, node, other in ((1, "one", "two"), (
             2, "two", "one"))) + "group g")]}),
@@ -189,17 +190,17 @@ NEAR = [
     ("gfs2", {"setup.sh": [("clone fs interleave=true", "clone fs\npcs resource defaults update interleave=true")]}),
     ("keepalived", {"lb2/keepalived.conf": [("vrrp_instance V", "vrrp_instance W")]}),
     ("keepalived", {f"lb{number}/keepalived.conf": [("virtual_router_id 51", "virtual_router_id ${id}")]
-                    for number in (1, 2)}),  # somebody fills it in
-    # pcs 0.9 gives two rings a mode
+                    for number in (1, 2)}),  # A placeholder that is filled in later.
+    # pcs 0.9 sets an rrp_mode for two rings.
     ("gfs2", {"setup.sh": [("cluster setup render a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2 \\\n"
                             "    c addr=10.1.1.3 addr=10.1.2.3 quorum wait_for_all=1",
                             "cluster setup --name render a,a2 b,b2 c,c2 --transport udpu")]}),
-    # pcs adds the monitors of an agent that only their machines have
+    # pcs adds the default monitors of an agent whose metadata is only on the real nodes.
     ("gfs2", {"setup.sh": [("pcs constraint colocation add fs", "pcs resource create ag ocf:vendor:ag name=x "
                             "promotable notify=true\npcs constraint colocation add fs")]}),
-    # SBD without a disk sets have-watchdog itself: no text that was written by hand has it
+    # Diskless SBD sets have-watchdog itself, so a handwritten file does not have it.
     ("diskless", {"crm.txt": [("have-watchdog=true ", "")]}),
-    # eight characters of a password count
+    # Only the first eight characters of a password count.
     ("keepalived", {f"lb{number}/keepalived.conf": [("    advert_int 1\n", "    advert_int 1\n    authentication {\n"
                                                      f" auth_pass Pea-Soup{number}\n }}\n")] for number in (1, 2)}),
     ("cman", {"cluster.conf": [("<rm>", "<rm><failoverdomains>" + "".join(
@@ -207,22 +208,22 @@ NEAR = [
         for name in "ab") + "</failoverdomains>"), ("</rm>", "".join(
             f'<service name="on-{name}" domain="{name}"><script file="/etc/init.d/x"/></service>' for name in "ab")
             + "</rm>")]}),
-    # its time is over
+    # The constraint has expired.
     ("pacemaker", {"crm.txt": [("location home g 50: one", 'location cli-prefer-g g rule #uname eq one and date lt '
                                 '"2014-05-17 17:56:11Z"')]}),
-    # who stops first starts last
+    # The resource that stops first starts last.
     ("gfs2", {"setup.sh": [("pcs constraint colocation add fs", "pcs constraint order stop fs-clone then stop dlm-clone"
                             "\npcs constraint colocation add fs")]}),
     ("pacemaker", {"crm.txt": [("pcmk_host_list=one", "pcmk_host_list=ONE")]}),
     ("pacemaker", {"crm.txt": [("meta migration", "meta target-role=#default migration"), (
         "location home g 50: one", "location home g 50: one\nlocation x g "
                                     "rule -inf: fail-count-web#monitor_10000 gt 9")]}),
-    # an address for readers follows the other replica; an address is nothing to stand on
+    # A read-only address follows the replica. An address is not storage that others depend on.
     ("drbd", {"crm.txt": [("order after-drbd", (
         "primitive r1 IPaddr2 params ip=10.1.4.81 op monitor interval=10s timeout=20s\nprimitive r2 IPaddr2 params "
         "ip=10.1.4.82 op monitor interval=10s timeout=20s\ncolocation rr inf: r2 r1\n"
         "order r r1 r2 symmetrical=false\norder after-drbd"))]}),
-    # an interface loses its weight in a sync group, and is a fault when it goes down
+    # In a sync group an interface has no weight, and causes FAULT when it goes down.
     ("keepalived", {f"lb{number}/keepalived.conf": [
         ("    weight -60\n", ""), ("    track_script {", "    track_interface {\n        eth1 weight -20\n    }\n"
                                                          "    track_script {"),
@@ -233,78 +234,78 @@ NEAR = [
 ]
 
 
-@pytest.mark.parametrize(("rule", "cluster", "changes"), OTHERWISE, ids=lambda one: one if isinstance(one, str) else "")
-def test_a_mistake_said_in_another_way_is_found(rule, cluster, changes):
-    assert {one.rule for one in found(changed(cluster, changes)) if not one.is_note} == {rule}
+@pytest.mark.parametrize(("rule", "cluster", "changes"), DEFECT_VARIANTS, ids=lambda diagnostic: diagnostic if isinstance(diagnostic, str) else "")
+def test_a_variant_of_a_defect_is_reported(rule, cluster, changes):
+    assert {diagnostic.rule for diagnostic in diagnose(with_changes(cluster, changes)) if not diagnostic.is_note} == {rule}
 
 
-@pytest.mark.parametrize(("cluster", "changes"), NEAR, ids=[f"{one[0]}-{index}" for index, one in enumerate(NEAR)])
-def test_what_only_looks_like_a_mistake_is_none(cluster, changes):
-    assert [one.message for one in found(changed(cluster, changes)) if not one.is_note] == []
+@pytest.mark.parametrize(("cluster", "changes"), LOOKALIKES, ids=[f"{diagnostic[0]}-{index}" for index, diagnostic in enumerate(LOOKALIKES)])
+def test_a_lookalike_is_not_an_error(cluster, changes):
+    assert [diagnostic.message for diagnostic in diagnose(with_changes(cluster, changes)) if not diagnostic.is_note] == []
 
 
-def test_corosync_files_that_differ_in_their_own_networks_only_are_the_same():
-    one = "totem {\n  version: 2\n  interface {\n    bindnetaddr: 10.1.1.1\n  }\n}\n"
-    files = {"a/corosync.conf": one, "b/corosync.conf": "# b\n" + one.replace("1.1.1", "1.1.2"), "crm.txt": CRM}
-    assert [one.rule for one in found(files)] == []
+def test_corosync_files_may_differ_in_bindnetaddr():
+    text = "totem {\n  version: 2\n  interface {\n    bindnetaddr: 10.1.1.1\n  }\n}\n"
+    files = {"a/corosync.conf": text, "b/corosync.conf": "# b\n" + text.replace("1.1.1", "1.1.2"), "crm.txt": CRM}
+    assert [problem.rule for problem in diagnose(files)] == []
 
 
-def test_drbd_9_may_say_addresses_in_the_paths_of_connections_and_names_without_their_domain():
-    """As LINSTOR writes its files."""
+def test_drbd_9_connections_may_use_paths_and_short_names():
+    """LINSTOR writes its files this way."""
     ends = [(name, f"10.1.5.{number}:7788") for number, name in enumerate(("one", "two", "three"), 1)]
     sections = "".join(f"    on {name}.x.org {{ node-id {number}; }}\n" for number, (name, _) in enumerate(ends))
-    paths = "".join(f"    connection {{ path {{ host {one} address {its}; host {other} address {their}; }} }}\n"
-                    for (one, its), (other, their) in combinations(ends, 2))
+    paths = "".join(f"    connection {{ path {{ host {host} address {address}; host {other} address {other_address}; }} }}\n"
+                    for (host, address), (other, other_address) in combinations(ends, 2))
     crm = DRBD_CRM.replace("node 2: two", "node 2: two\nnode 3: three")
-    mirror = DRBD[:DRBD.index("    on one")].replace("crm-fence-peer.sh", "crm-fence-peer.9.sh")
-    told = found({"crm.txt": crm, "r0.res": f"{mirror}{sections}{paths}}}\n"})
-    assert [one.message for one in told if one.location.startswith("r0.res")] == []
-    told = found({"crm.txt": crm, "r0.res": f"{mirror}{sections}{paths[:paths.rindex('    conn')]}}}\n"})
-    assert [one.rule for one in told if one.location.startswith("r0.res")] == ["drbd-not-connected"]
+    resource = DRBD[:DRBD.index("    on one")].replace("crm-fence-peer.sh", "crm-fence-peer.9.sh")
+    diagnostics = diagnose({"crm.txt": crm, "r0.res": f"{resource}{sections}{paths}}}\n"})
+    assert [diagnostic.message for diagnostic in diagnostics if diagnostic.location.startswith("r0.res")] == []
+    diagnostics = diagnose({"crm.txt": crm, "r0.res": f"{resource}{sections}{paths[:paths.rindex('    conn')]}}}\n"})
+    assert [diagnostic.rule for diagnostic in diagnostics if diagnostic.location.startswith("r0.res")] == ["drbd-not-connected"]
 
 
 def test_pacemaker_on_cman_is_one_cluster():
     nodes = "".join(f'<clusternode name="{name}"><altname name="{name}-b"/></clusternode>' for name in ("one", "two"))
     files = {"crm.txt": CRM, "cluster.conf": f'<cluster name="c"><cman two_node="1" expected_votes="1"/>'
                                              f"<clusternodes>{nodes}</clusternodes></cluster>"}
-    assert [one.message for one in found(files) if not one.is_note] == []
+    assert [diagnostic.message for diagnostic in diagnose(files) if not diagnostic.is_note] == []
 
 
-def test_what_one_line_does_to_all_is_found_there_and_once():
-    crm = changed("pacemaker", {"crm.txt": [("rsc_defaults", "op_defaults on-fail=block\nrsc_defaults")]})
-    one, = (one for one in found(crm) if not one.is_note)
-    assert one.location == f"crm.txt:{crm['crm.txt'][:crm['crm.txt'].index('op_defaults')].count(chr(10)) + 1}"
-    crm = changed("pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=10s"), ("ip=10.1.9.1", (
+def test_a_line_that_affects_many_resources_is_reported_once():
+    crm = with_changes("pacemaker", {"crm.txt": [("rsc_defaults", "op_defaults on-fail=block\nrsc_defaults")]})
+    diagnostic, = (diagnostic for diagnostic in diagnose(crm) if not diagnostic.is_note)
+    assert diagnostic.location == f"crm.txt:{crm['crm.txt'][:crm['crm.txt'].index('op_defaults')].count(chr(10)) + 1}"
+    crm = with_changes("pacemaker", {"crm.txt": [("stonith-timeout=60s", "stonith-timeout=10s"), ("ip=10.1.9.1", (
         "ip=10.1.9.1 power_wait=15")), ("ip=10.1.9.2", "ip=10.1.9.2 power_wait=15")]})
-    one, = (one for one in found(crm) if not one.is_note)
-    assert one.rule == "stonith-timeout" and "fence-one" in one.message and "fence-two" in one.message
+    diagnostic, = (diagnostic for diagnostic in diagnose(crm) if not diagnostic.is_note)
+    assert diagnostic.rule == "stonith-timeout" and "fence-one" in diagnostic.message and "fence-two" in diagnostic.message
 
 
-def test_one_directors_file_says_that_the_other_waits_too():
+def test_a_single_keepalived_file_implies_an_identical_peer():
     text = KEEPALIVED.replace("state BACKUP", "state BACKUP\n    nopreempt")
-    assert [one.rule for one in found({"keepalived.conf": text})] == ["weight-cannot-matter"]
-    assert found({"keepalived.conf": KEEPALIVED}) == []
+    assert [diagnostic.rule for diagnostic in diagnose({"keepalived.conf": text})] == ["weight-cannot-matter"]
+    assert diagnose({"keepalived.conf": KEEPALIVED}) == []
 
 
-def test_a_line_for_one_director_only_tells_of_the_other():
+def test_a_conditional_line_implies_a_second_director():
     text = KEEPALIVED.replace("priority 150", "priority 100\n    @first priority 150").replace("-60", "-20")
-    assert len(read({"keepalived.conf": text}).keepalived) == 2
-    assert [one.rule for one in found({"keepalived.conf": text})] == ["weight-cannot-matter"]
+    assert len(parse_config({"keepalived.conf": text}).keepalived) == 2
+    assert [diagnostic.rule for diagnostic in diagnose({"keepalived.conf": text})] == ["weight-cannot-matter"]
 
 
 @pytest.mark.parametrize(("location", "words"), [
     ("cli-standby-g g rule -inf: #uname eq two", "two may never run g"),
     ("cli-ban-g-on-two g -inf: two", "two may never run g"),
     ("cli-prefer-g g rule inf: #uname eq two", "g always goes back to two")])
-def test_what_a_constraint_that_was_left_does(location, words):
-    told = found(changed("pacemaker", {"crm.txt": [("location home", f"location {location}\nlocation home")]}))
-    assert [words in one.message for one in told if one.rule == "left-ban"] == [True]
+def test_a_leftover_constraint_is_reported_with_its_effect(location, words):
+    diagnostics = diagnose(with_changes("pacemaker", {"crm.txt": [("location home", f"location {location}\nlocation home")]}))
+    assert [words in diagnostic.message for diagnostic in diagnostics if diagnostic.rule == "left-ban"] == [True]
 
 
-def test_a_node_that_is_in_standby_until_it_restarts_is_told():
-    """crm_standby --lifetime=reboot writes it into the status."""
+def test_standby_until_reboot_is_reported():
+    """crm_standby --lifetime=reboot writes the attribute to the status section."""
     text = (DATA.parent / "cases" / "cib-standby-until-restart" / "cib.xml").read_text()
-    assert [one.location for one in found({"cib.xml": text}) if one.rule == "left-standby"] == ["cib.xml:4"]
+    assert [diagnostic.location for diagnostic in diagnose({"cib.xml": text}) if diagnostic.rule == "left-standby"] == ["cib.xml:4"]
 
 
 @pytest.mark.parametrize(("file", "text"), [
@@ -312,37 +313,37 @@ def test_a_node_that_is_in_standby_until_it_restarts_is_told():
         f"{line}\n" for line in CRM.splitlines() if not line.startswith("node")) + "END\ncrm node standby two\n"),
     ("pcs.sh", "pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\npcs node standby two\n")])
 def test_a_node_in_standby_may_be_listed_by_another_file(file, text):
-    told = found({file: text, "corosync.conf": COROSYNC})
-    assert [one.location for one in told if one.rule == "left-standby"] == [f"{file}:{len(text.splitlines())}"]
+    diagnostics = diagnose({file: text, "corosync.conf": COROSYNC})
+    assert [diagnostic.location for diagnostic in diagnostics if diagnostic.rule == "left-standby"] == [f"{file}:{len(text.splitlines())}"]
 
 
-def test_options_that_pcs_09_is_told_are_off_count_as_that():
-    """auto_tie_breaker=0 leaves two_node as it is, and a disk of SBD may be given as --device."""
+def test_pcs_09_options_set_to_0_are_off():
+    """auto_tie_breaker=0 does not affect two_node, and an SBD disk may be given as --device."""
     text = ("pcs cluster setup --name pair one,one-hb two,two-hb --wait_for_all=0 --auto_tie_breaker=0\n"
             "pcs stonith sbd enable --device=/dev/sbd1\npcs stonith create sbd fence_sbd devices=/dev/sbd1 "
             "pcmk_delay_max=15 op monitor interval=60s\npcs resource create ip IPaddr2 ip=10.1.4.80 op monitor "
             "interval=10s\n")
-    told = [one for one in found({"pcs.sh": text}) if not one.is_note]
-    assert [(one.rule, one.location) for one in told] == [("wait-for-all", "pcs.sh:1")]
+    diagnostics = [diagnostic for diagnostic in diagnose({"pcs.sh": text}) if not diagnostic.is_note]
+    assert [(diagnostic.rule, diagnostic.location) for diagnostic in diagnostics] == [("wait-for-all", "pcs.sh:1")]
 
 
-def test_a_history_may_be_copied_with_the_command_that_showed_it():
+def test_a_shell_history_may_include_the_history_command():
     text = ("[root@one ~]# history | grep pcs\n  101  pcs cluster setup trio one two three\n"
             "  102  pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\n")
-    told = found({"typed.txt": text})
-    assert [one.rule for one in told if not one.is_note] == ["fencing-off"]
+    diagnostics = diagnose({"typed.txt": text})
+    assert [diagnostic.rule for diagnostic in diagnostics if not diagnostic.is_note] == ["fencing-off"]
 
 
 @pytest.mark.parametrize("when", ["", "2023-05-04 09:12:01 ", "04/05/23 09:12:01  "])
-def test_a_history_may_say_when(when):
+def test_a_shell_history_may_have_timestamps(when):
     text = (f"  101  {when}pcs cluster setup trio one two three\n"
             f"  102  {when}pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s\n")
-    assert any("fencing-off" in one.rule for one in found({"typed.txt": text}))
+    assert any("fencing-off" in diagnostic.rule for diagnostic in diagnose({"typed.txt": text}))
     text = "".join(f"  101  {when}crm configure {line}\n" for line in CRM.replace(" \\\n", " ").splitlines())
-    assert found({"typed.txt": text, "corosync.conf": COROSYNC}) == []
+    assert diagnose({"typed.txt": text, "corosync.conf": COROSYNC}) == []
 
 
-def test_a_script_may_make_its_maps_of_a_table_that_another_file_has():
+def test_a_script_may_build_host_maps_from_a_sourced_file():
     script = """. ./ha.conf
 members() { printf '%s\\n' "${!HOSTS[@]}" | sort; }
 pcs cluster setup c $(for h in $(members); do IFS=, read -r a _ <<< "${HOSTS[$h]}"; echo "$h addr=$a"; done)
@@ -355,30 +356,30 @@ pcs resource create ip IPaddr2 ip=10.1.4.80 op monitor interval=10s
 """
     table = "declare -A HOSTS=( [one]=10.1.1.1,3 [two]=10.1.1.2,4 )\n"
     for text, rules in ((table, []), (table.replace("2,4", "2,3"), ["outlet-of-two"])):
-        assert [one.rule for one in found({"ha.sh": script, "ha.conf": text}) if not one.is_note] == rules
+        assert [diagnostic.rule for diagnostic in diagnose({"ha.sh": script, "ha.conf": text}) if not diagnostic.is_note] == rules
 
 
 NODES = "".join(f"    node {{\n        ring0_addr: 10.1.1.{number}\n        ring1_addr: 10.1.2.{number}\n    }}\n"
                 for number in (1, 2))
 
 
-def test_nodes_of_whom_only_the_addresses_are_listed_have_the_names_that_others_use():
-    files = changed("pacemaker", {"crm.txt": [("node 1: one\nnode 2: two\n", "")], "corosync.conf": [
+def test_names_of_nodes_listed_by_address_are_inferred():
+    files = with_changes("pacemaker", {"crm.txt": [("node 1: one\nnode 2: two\n", "")], "corosync.conf": [
         (COROSYNC[COROSYNC.index("    node {"):COROSYNC.index("}\nquorum")], NODES)]})
-    assert [one.message for one in found(files)] == []
+    assert [diagnostic.message for diagnostic in diagnose(files)] == []
 
 
-def test_what_a_variable_says_that_nobody_knows_is_said():
+def test_a_parameter_with_an_unknown_variable_counts_as_set():
     text = "pcs cluster setup trio one two three\npcs resource create ip IPaddr2 ip=$1 op monitor interval=9s\n"
     text += "pcs resource create fs Filesystem device=/dev/$2 directory=/srv fstype=ext4 op monitor interval=9s\n"
-    assert "parameter-missing" not in [one.rule for one in found({"pcs.sh": text})]
-    assert "fencing-off" in ", ".join(one.rule for one in found({"pcs.sh": text}))
+    assert "parameter-missing" not in [diagnostic.rule for diagnostic in diagnose({"pcs.sh": text})]
+    assert "fencing-off" in ", ".join(diagnostic.rule for diagnostic in diagnose({"pcs.sh": text}))
     text += 'if [ -e /etc/bmc ]; then\npcs stonith create f fence_ipmilan ip=10.1.9.1\nfi\n'
-    assert "fencing-off" not in ", ".join(one.rule for one in found({"pcs.sh": text}))
+    assert "fencing-off" not in ", ".join(diagnostic.rule for diagnostic in diagnose({"pcs.sh": text}))
 
 
-def test_hana_as_its_vendor_shows_it():
-    """An address may follow the score of the promoted instance; what looks at the file systems looks seldom."""
+def test_the_vendors_hana_configuration_is_accepted():
+    """An address may follow the promotion score, and the file system agent has a long monitor interval."""
     crm = CRM.replace("group g vg fs ip web", "group g vg fs web").replace("rsc_defaults", """\
 primitive files ocf:suse:SAPHanaFilesystem params SID=HA1 InstanceNumber=00 \\
     op start timeout=10 op stop timeout=20 op monitor interval=120 timeout=120
@@ -389,55 +390,55 @@ primitive hana ocf:suse:SAPHanaController params SID=HA1 InstanceNumber=00 \\
 clone all-hana hana meta promotable=true interleave=true
 location there ip rule 2000: master-hana eq 150
 rsc_defaults""")
-    rules = {one.rule for one in found({"crm.txt": crm, "corosync.conf": COROSYNC})}
+    rules = {diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
     assert not rules & {"address-anywhere", "slow-monitor", "short-timeout"}
 
 
-def test_devices_that_nobody_keeps_off_a_node_are_no_mistake():
-    """Pacemaker needs no constraints for them; where one of two has one, the other was forgotten."""
+def test_fence_devices_without_any_ban_give_only_notes():
+    """Pacemaker needs no bans for them. If only one of two devices has a ban, the other was forgotten."""
     crm = CRM.replace("location not-one fence-one -inf: one\nlocation not-two fence-two -inf: two\n", "")
-    told = [one for one in found({"crm.txt": crm, "corosync.conf": COROSYNC}) if one.rule == "device-on-its-own-node"]
-    assert told and all(one.is_note for one in told)
+    diagnostics = [diagnostic for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC}) if diagnostic.rule == "device-on-its-own-node"]
+    assert diagnostics and all(diagnostic.is_note for diagnostic in diagnostics)
 
 
-def test_a_device_of_sbd_may_be_called_after_the_node_that_uses_it():
+def test_an_sbd_device_may_be_named_after_the_node_that_uses_it():
     begin, end = CRM.index("primitive fence-one"), CRM.index("primitive fs")
     pills = "".join(f"primitive pill-{at} stonith:external/sbd params pcmk_host_list={other} pcmk_delay_base={wait}\n"
                     for at, other, wait in (("one", "two", "0"), ("two", "one", "30")))
     crm = f"{CRM[:begin]}{pills}{CRM[end:]}".replace("location not-one fence-one -inf: one\n", "").replace(
         "location not-two fence-two -inf: two\n", "")
     assert not {"fences-another", "device-on-its-own-node"} & {
-        one.rule for one in found({"crm.txt": crm, "corosync.conf": COROSYNC})}
+        diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
 
 
-def test_an_agent_says_how_often_it_wants_to_look():
-    """The budget may be less; SAPStartSrv is not to be looked at."""
+def test_an_agents_recommended_monitor_interval_is_accepted():
+    """The interval may exceed the budget, and SAPStartSrv must not be monitored."""
     crm = CRM.replace("ip web\n", "ip start web\n").replace("primitive web apache params configfile=/etc/apache2/"
                                                              "apache2.conf", "primitive start ocf:suse:SAPStartSrv "
                                                              "params InstanceName=C11_ASCS00_vsap\nprimitive web "
                                                              "SAPInstance params InstanceName=C11_ASCS00_vsap").replace(
         "op monitor interval=10s timeout=20s \\\n    meta", "op monitor interval=120s timeout=60s \\\n    meta")
     assert "SAPInstance" in crm and "interval=120s" in crm
-    assert not {"slow-monitor", "no-monitor"} & {one.rule for one in found({"crm.txt": crm, "corosync.conf": COROSYNC})}
+    assert not {"slow-monitor", "no-monitor"} & {diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
 
 
-def test_what_stops_before_another_one_is_promoted_may_be_away():
-    """A test system on the node of the replica makes room for it."""
+def test_a_resource_may_be_stopped_for_a_promotion():
+    """A test system on the replica's node is stopped to make room for the promoted database."""
     crm = CRM + "primitive spare Dummy op monitor interval=20s\nlocation there spare -inf: one\n"
     rules = {"no-other-node"}
-    assert rules <= {one.rule for one in found({"crm.txt": crm, "corosync.conf": COROSYNC})}
+    assert rules <= {diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
     crm += "order room Mandatory: spare:stop g:start\n"
-    assert not rules & {one.rule for one in found({"crm.txt": crm, "corosync.conf": COROSYNC})}
+    assert not rules & {diagnostic.rule for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC})}
 
 
 def test_meta_attributes_among_a_clones_parameters_are_not_read():
     crm = DRBD_CRM.replace("meta promotable=true notify=true", "meta promotable=true params notify=true")
-    told = [one.message for one in found({"crm.txt": crm, "corosync.conf": COROSYNC, "r0.res": DRBD})]
-    assert any("notify, interleave: meta attributes among the parameters" in one for one in told)
+    messages = [diagnostic.message for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC, "r0.res": DRBD})]
+    assert any("notify, interleave: meta attributes among the parameters" in message for message in messages)
 
 
-def test_the_database_is_with_the_address_that_must_be_where_it_is_promoted():
-    """Another one would like to be there, and comes first in the text."""
+def test_a_database_joins_the_address_with_the_mandatory_colocation():
+    """Another address has an optional colocation, and comes first in the text."""
     crm = CRM + """\
 primitive pool IPaddr2 params ip=10.1.4.81 op monitor interval=10s
 primitive writer IPaddr2 params ip=10.1.4.82 op monitor interval=10s
@@ -451,7 +452,7 @@ colocation must inf: writer all-db:Promoted
     assert [part.kind for part in services["writer"].group] == ["vip", "resource"]
 
 
-def test_an_address_is_bound_to_the_daemon_that_runs_on_every_node():
+def test_an_address_is_bound_to_a_cloned_application():
     crm = CRM + """\
 primitive front haproxy op monitor interval=10s
 clone fronts front
@@ -464,50 +465,50 @@ order front-first Mandatory: fronts entry
     assert service.after == service.colocated_with == ("front",)
 
 
-def test_a_check_that_ends_keepalived_needs_no_weight():
-    files = changed("keepalived", {f"lb{number}/keepalived.conf": [("weight -60", "weight -5")] for number in (1, 2)})
-    assert "weight-cannot-matter" in {one.rule for one in found(files)}
+def test_a_check_that_stops_keepalived_needs_no_weight():
+    files = with_changes("keepalived", {f"lb{number}/keepalived.conf": [("weight -60", "weight -5")] for number in (1, 2)})
+    assert "weight-cannot-matter" in {diagnostic.rule for diagnostic in diagnose(files)}
     files["lb1/check"] = files["lb2/check"] = "#!/bin/sh\npidof mysqld || systemctl stop keepalived\n"
-    assert "weight-cannot-matter" not in {one.rule for one in found(files)}
+    assert "weight-cannot-matter" not in {diagnostic.rule for diagnostic in diagnose(files)}
 
 
-def test_a_check_that_asks_the_address_that_moves_says_nothing_of_its_own_node():
-    files = changed("keepalived", {f"lb{number}/keepalived.conf": [("/bin/check", "/usr/bin/curl -f http://10.1.4.80/")]
+def test_a_check_of_the_floating_address_is_reported():
+    files = with_changes("keepalived", {f"lb{number}/keepalived.conf": [("/bin/check", "/usr/bin/curl -f http://10.1.4.80/")]
                                    for number in (1, 2)})
-    assert "check-pings-itself" in {one.rule for one in found(files)}
+    assert "check-pings-itself" in {diagnostic.rule for diagnostic in diagnose(files)}
     files = {name: text.replace("http://10.1.4.80/", "http://127.0.0.1/") for name, text in files.items()}
-    assert "check-pings-itself" not in {one.rule for one in found(files)}
+    assert "check-pings-itself" not in {diagnostic.rule for diagnostic in diagnose(files)}
 
 
 def test_the_same_unit_in_two_services_is_in_both_of_them():
-    """As DRBD's on each node of a cluster.conf."""
+    """An example is DRBD's unit on each node of a cluster.conf."""
     services = "".join(f'<service name="{name}"><script file="/etc/init.d/drbd"/></service>' for name in ("one", "two"))
     text = re.sub("<service.*</service>", services, CMAN)
     assert list(make_project(classify_sources([Source("cluster.conf", text)])).topology.services) == ["one", "two"]
 
 
-def test_who_starts_the_service_with_the_addresses_can_not_look_at_it_before():
-    files = changed("keepalived", {"lb2/keepalived.conf": [("    track_script {\n        web\n    }\n", "")]})
-    assert "check-on-some-only" in {one.rule for one in found(files)}
-    files = changed("keepalived", {"lb2/keepalived.conf": [("    track_script {\n        web\n    }\n",
+def test_a_director_that_starts_the_service_need_not_track_it():
+    files = with_changes("keepalived", {"lb2/keepalived.conf": [("    track_script {\n        web\n    }\n", "")]})
+    assert "check-on-some-only" in {diagnostic.rule for diagnostic in diagnose(files)}
+    files = with_changes("keepalived", {"lb2/keepalived.conf": [("    track_script {\n        web\n    }\n",
                                                             "    notify_master /usr/local/sbin/restore\n")]})
-    assert "check-on-some-only" not in {one.rule for one in found(files)}
+    assert "check-on-some-only" not in {diagnostic.rule for diagnostic in diagnose(files)}
 
 
-def test_the_address_of_a_device_may_be_cut_off():
-    """It has no number that could be compared with the nodes'."""
-    files = changed("pacemaker", {"crm.txt": [("ip=10.1.9.1 ", "ip=10.1.9. ")]})
-    assert "fences-another" not in [one.rule for one in found(files)]
+def test_a_truncated_device_address_is_not_taken_for_swapped():
+    """The address has no last number to compare with the nodes' addresses."""
+    files = with_changes("pacemaker", {"crm.txt": [("ip=10.1.9.1 ", "ip=10.1.9. ")]})
+    assert "fences-another" not in [diagnostic.rule for diagnostic in diagnose(files)]
 
 
-def test_a_colocation_without_a_score_means_nothing():
-    """What crm and pcs write has one; a CIB that was written by hand may not, and 0 is ignored."""
+def test_a_colocation_without_a_score_is_reported():
+    """crm and pcs always write a score, but a handwritten CIB may lack it, and Pacemaker ignores a score of 0."""
     text = (DATA.parent / "cases" / "cib-colocation-without-score" / "cib.xml").read_text()
-    assert [one.location for one in found({"cib.xml": text}) if one.rule == "colocation-without-score"] == ["cib.xml:17"]
+    assert [diagnostic.location for diagnostic in diagnose({"cib.xml": text}) if diagnostic.rule == "colocation-without-score"] == ["cib.xml:17"]
     text = text.replace('with-rsc="one"', 'with-rsc="one" score="100"')
-    assert "colocation-without-score" not in {one.rule for one in found({"cib.xml": text})}
+    assert "colocation-without-score" not in {diagnostic.rule for diagnostic in diagnose({"cib.xml": text})}
 
 
-def test_a_command_of_crm_that_names_nothing_is_told_and_passed_over():
+def test_a_crm_command_without_arguments_is_listed_as_unread():
     script = "#!/bin/sh\ncrm configure primitive ip IPaddr2 params ip=10.1.4.80\ncrm resource stop ''\n"
-    assert "a.sh:3: crm resource: it names nothing" in read({"a.sh": script, "corosync.conf": COROSYNC}).unread
+    assert "a.sh:3: crm resource: it names nothing" in parse_config({"a.sh": script, "corosync.conf": COROSYNC}).unread

@@ -1,12 +1,15 @@
-"""The clusters of ``cases`` with their own mistakes mended, and others planted: each is told at its line, and nothing
-else is. A line with ``§`` is to blame, one of those with ``¤`` may be."""
+"""Defects seeded into the clusters of ``cases``, after their own defects are fixed.
+
+Each defect must be reported at its line, and nothing else may be. ``§`` marks a line that must be reported, and ``¤`` a
+line that may be.
+"""
 
 import pytest
 
-from tests.accept.clusters import case, found, marked
+from tests.accept.clusters import load_case, diagnose, apply_marked_changes
 
-#: {case: what mends it}
-MENDED = {
+#: {case: the changes that fix its own defects}
+FIXES = {
     "01-web-iscsi-lvm": {"corosync.conf": [("\twait_for_all: 0\n", "")],
                          "crm.txt": [("location cli-ban-g-web-on-beta g-web role=Started -inf: beta\n", "")]},
     "02-pgsql-drbd": {
@@ -100,12 +103,12 @@ HEURISTICS = """\
 			exec_gw: /usr/bin/ping -c1 10.50.3.254
 		}
 """
-#: (the rule, the case's number, {file: [(text, what takes its place)]})
-PLANTED = [
+#: (rule id, case number, {file: [(old text, new text)]})
+SEEDED_DEFECTS = [
     ("ping-says-nothing", "01", {"crm.txt": [("location l-fence-alpha", PING.replace("10.20.4.1 ", "alpha§ "))]}),
     ("ping-says-nothing", "01", {"crm.txt": [("location l-fence-alpha", PING.replace(
         "rule -inf: not_defined pingd or pingd number:lt 100", "rule -inf: pingd gt 0§"))]}),
-    # one line is to blame for several things, and is told once
+    # One line causes several problems, and is reported once.
     ("disk-not-bound", "05", {"setup.sh": [("timeout=20s on-fail=fence --group locking", "timeout=20s on-fail=fence§")
                                            ]}),
     ("nobody-fences", "05", {"setup.sh": [("username=ADMIN password=sm1", "username=ADMIN§ password=sm1"), (
@@ -445,8 +448,8 @@ PLANTED = [
     ("nodes-alike", "01", {f"{node}/initiatorname.iscsi": [("$", "InitiatorName=iqn.2020-01.net.x:1§\n")]
                            for node in ("alpha", "beta")}),
     ("folder-misspelt", "08", {"vsftpd.conf": [("/srv/ftp", "§/srv/ftpp")]}),
-    *(("value-voids", "01", {"crm.txt": [("\tstonith-enabled", f"\t{told} §stonith-enabled")]})
-      for told in ("cluster-recheck-interval=0", "cluster-recheck-interval=0min", "stonith-max-attempts=1")),
+    *(("value-voids", "01", {"crm.txt": [("\tstonith-enabled", f"\t{option} §stonith-enabled")]})
+      for option in ("cluster-recheck-interval=0", "cluster-recheck-interval=0min", "stonith-max-attempts=1")),
     ("value-voids", "01", {"crm.txt": [("fstype=ext4", "fstype=ext4 force_unmount=false§")]}),
     ("monitor-gives-up", "07", {"crm.txt": [("interval=15s timeout=100s", "interval=15s timeout=1s§")]}),
     ("route-by-itself", "01", {"crm.txt": [("group g-web p-iscsi-www", "primitive way Route params "
@@ -503,8 +506,8 @@ PLANTED = [
     ("nfs-waits", "04", {"nfs.conf": [("vers3=n", "vers3=n§")], "fstab": [
         ("$", "# /etc/fstab of the clients\n10.40.120.40:/srv/nas/home /home nfs vers=3,hard 0 0\n")]}),
 ]
-#: What looks like one of these mistakes, and is none.
-RIGHT = [
+#: Changes that resemble one of these defects, but are correct.
+LOOKALIKES = [
     ("07", {"crm.txt": [("systemd:gitea", "systemd:tomcat9")], "nginx-forge.conf": [(":3000", ":8080")], "server.xml": [
         ("$", '<Server port="8005" shutdown="SHUTDOWN">\n<Connector port="8080"/>\n</Server>\n')]}),
     ("04", {"fstab": [("$", "# /etc/fstab\n10.9.9.9:/vol/iso /iso nfs vers=3,hard 0 0\n")]}),
@@ -521,37 +524,38 @@ RIGHT = [
         "cram-hmac-alg", "ko-count 7; cram-hmac-alg")]}),
     ("03", {"60-ha.cnf": [("$", "innodb_force_recovery = 0\nread_only = OFF\n")]}),
     ("07", {"gitea.service": [("$", "# /etc/systemd/system/gitea.service\n[Service]\n"
-                               "Restart=always\n")]}),  # Pacemaker says Restart=no in a file of its own
+                               # Pacemaker overrides this with Restart=no in its own drop-in file.
+                               "Restart=always\n")]}),
     ("06", {"corosync.conf": [("token: 5000", "token: 30000"), ("consensus: 6000", "consensus: 36000")]}),
 ]
 
 
-def planted(number, changes):
-    """(the files, the lines that are to blame, those that may be)"""
-    name = next(one for one in MENDED if one.startswith(number))
-    return marked({one.name: one.source.text for one in case(name).files}, MENDED[name], changes)
+def seed_defect(number, changes):
+    """Return the changed files, the locations that must be reported, and the locations that may be."""
+    name = next(case_name for case_name in FIXES if case_name.startswith(number))
+    return apply_marked_changes({file.name: file.source.text for file in load_case(name).files}, FIXES[name], changes)
 
 
 @pytest.mark.parametrize("more", [PING, REPLICAS, TARGET, GALERA, SAP, PROXY])
-def test_what_mistakes_are_planted_into_has_none_of_its_own(more):
-    place = more.splitlines()[-1].partition(" ")[0] + " " + more.splitlines()[-1].split()[1]
-    assert [one.message for one in found(planted("01", {"crm.txt": [(place, more)]})[0])] == []
+def test_the_added_resources_have_no_diagnostic(more):
+    anchor = more.splitlines()[-1].partition(" ")[0] + " " + more.splitlines()[-1].split()[1]
+    assert [diagnostic.message for diagnostic in diagnose(seed_defect("01", {"crm.txt": [(anchor, more)]})[0])] == []
 
 
-@pytest.mark.parametrize(("number", "changes"), RIGHT)
-def test_what_only_looks_like_a_planted_mistake_has_no_finding(number, changes):
-    assert [one.message for one in found(planted(number, changes)[0])] == []
+@pytest.mark.parametrize(("number", "changes"), LOOKALIKES)
+def test_a_lookalike_has_no_diagnostic(number, changes):
+    assert [diagnostic.message for diagnostic in diagnose(seed_defect(number, changes)[0])] == []
 
 
-@pytest.mark.parametrize("name", MENDED)
-def test_a_cluster_that_was_mended_has_no_finding(name):
-    assert [one.message for one in found(planted(name, {})[0])] == []
+@pytest.mark.parametrize("name", FIXES)
+def test_a_fixed_cluster_has_no_diagnostic(name):
+    assert [diagnostic.message for diagnostic in diagnose(seed_defect(name, {})[0])] == []
 
 
-@pytest.mark.parametrize(("rule", "number", "changes"), PLANTED, ids=[f"{one[0]}-{index}" for index, one
-                                                                     in enumerate(PLANTED)])
-def test_a_mistake_that_was_planted_is_told_at_its_line_and_nothing_else_is(rule, number, changes):
-    files, wanted, others = planted(number, changes)
-    told = found(files)
-    assert {one.rule for one in told} == {rule}, told
-    assert wanted <= {place for one in told for place in one.locations} and {one.location for one in told} <= wanted | others
+@pytest.mark.parametrize(("rule", "number", "changes"), SEEDED_DEFECTS, ids=[f"{defect[0]}-{index}" for index, defect
+                                                                     in enumerate(SEEDED_DEFECTS)])
+def test_a_seeded_defect_is_reported_only_at_its_line(rule, number, changes):
+    files, required, optional = seed_defect(number, changes)
+    diagnostics = diagnose(files)
+    assert {diagnostic.rule for diagnostic in diagnostics} == {rule}, diagnostics
+    assert required <= {location for diagnostic in diagnostics for location in diagnostic.locations} and {diagnostic.location for diagnostic in diagnostics} <= required | optional

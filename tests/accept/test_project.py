@@ -50,7 +50,7 @@ def test_a_case_becomes_a_project_that_can_be_collected(name, tmp_path, monkeypa
         if path.is_file() and path.name != "expected.yaml":
             assert (tmp_path / "config" / path.relative_to(CASES / name)).read_bytes() == path.read_bytes()
     topology = load_topology(str(tmp_path / "topologies" / f"{project.topology.name}.yaml"))
-    if project.original.cib is not None:
+    if project.config.cib is not None:
         assert topology.stack.config == str(tmp_path / "adopted")
         ET.fromstring((tmp_path / "adopted" / "cib.xml").read_text())
     path = tmp_path / "features" / "acceptance.feature"
@@ -82,7 +82,7 @@ def test_a_secret_in_the_middle_of_a_value_is_none_elsewhere_either(cluster, old
 def test_every_line_of_the_original_can_be_looked_up(name):
     project = adopted(name)
     text = project.files["adoption.md"][0]
-    for file in project.original.files:
+    for file in project.config.files:
         part = text.partition(f"### {file.name}\n")[2].partition("```\n\n")[0]
         for number, line in enumerate(file.source.text.splitlines(), 1):
             assert not line.strip() or re.search(rf"^ *{number}  \S", part, re.MULTILINE), (file.name, number)
@@ -116,7 +116,7 @@ def test_what_can_not_run_is_stood_in_for_under_its_own_name():
     assert "adopted/files/usr/local/lib/ha/alert_mail.sh" in project.files
     assert "adopted/files/etc/nginx/sites-enabled/forge" in project.files
     assert 'path="/usr/local/lib/ha/alert_mail.sh"' in project.files["adopted/cib.xml"][0]
-    assert any("gitea" in text for _, text in project.fates.all("stood in"))
+    assert any("gitea" in text for _, text in project.dispositions.all("stood in"))
     assert "host: @management quorum-host@" in project.files["adopted/corosync.conf"][0]
 
 
@@ -180,7 +180,7 @@ def test_a_ban_that_was_left_is_no_promise():
 def test_what_all_members_mount_has_the_page_that_clients_ask_for_and_a_lost_node_returns():
     files = adopted("05-gfs2-three").files
     assert ">/srv/scratch/spool/index.html" in files["adopted/setup.sh"][0]
-    assert "Scenario: The lost node returns" in files["features/acceptance.feature"][0]
+    assert "Scenario: The lost node rejoins" in files["features/acceptance.feature"][0]
 
 
 def test_three_nodes_lose_their_majority_which_shows_what_the_policy_does():
@@ -243,12 +243,12 @@ def test_two_of_one_daemon_are_stand_ins_each_on_a_port_of_its_own():
     ports = [next(part.port for part in project.topology.services[name].group if getattr(part, "port", None))
              for name in ("g", "g2")]
     assert len(set(ports)) == 2 and not project.topology.packages
-    assert {"web", "web2"} <= {text.partition(" ")[0] for _, text in project.fates.all("stood in")}
+    assert {"web", "web2"} <= {text.partition(" ")[0] for _, text in project.dispositions.all("stood in")}
 
 
 def test_one_unit_in_two_resources_is_one_stand_in():
     project = with_resources("".join(f"primitive {name} systemd:ledger op monitor interval=10s\n" for name in "ab"))
-    assert any("b: the same unit as a" in text for _, text in project.fates.all("stood in"))
+    assert any("b: the same unit as a" in text for _, text in project.dispositions.all("stood in"))
 
 
 def test_locks_that_pacemaker_does_not_start_are_started():
@@ -267,7 +267,7 @@ def test_a_project_is_called_after_its_cluster_where_files_say_the_same():
     files = {**CLEAN["pacemaker"], "cib.xml": cib}
     project = make_project(classify_sources([Source(name, text) for name, text in files.items()]))
     assert project.topology.name == "pair"
-    assert project.fates.whole["crm.txt"] == ("left out", "cib.xml says it, as the cluster has it now")
+    assert project.dispositions.by_file["crm.txt"] == ("left out", "cib.xml says it, as the cluster has it now")
 
 
 def test_the_loss_of_the_node_that_a_finding_is_about_shows_it():
@@ -394,8 +394,8 @@ def test_what_is_with_a_clone_is_only_where_that_may_be():
 
 def changed_project(cluster, changes):
     """The project of a clean cluster, changed: {file: [(text, what takes its place)]}."""
-    from tests.accept.test_findings import changed
-    return make_project(classify_sources([Source(*one) for one in changed(cluster, changes).items()]))
+    from tests.accept.test_findings import with_changes
+    return make_project(classify_sources([Source(*one) for one in with_changes(cluster, changes).items()]))
 
 
 def test_drbd_waits_for_no_fencing_that_is_off():
@@ -406,7 +406,7 @@ def test_drbd_waits_for_no_fencing_that_is_off():
 def test_two_disks_of_sbd_are_one_here():
     project = changed_project("sbd", {"sbd": [("by-id/a", "by-id/a;/dev/disk/by-id/b")]})
     assert project.topology.fencing.sbd.luns == ("sbd-1",)
-    assert [one.rule for one in project.findings] == ["sbd-disks"]
+    assert [one.rule for one in project.diagnostics] == ["sbd-disks"]
 
 
 def test_a_unit_that_feeds_only_some_nodes_is_reached_as_any_device():
@@ -414,7 +414,7 @@ def test_a_unit_that_feeds_only_some_nodes_is_reached_as_any_device():
     project = changed_project("pacemaker", {"crm.txt": [(
         "two stonith:fence_ipmilan \\\n    params ip=10.1.9.2 username=u password=p pcmk_host_list=two",
         "two stonith:fence_apc_snmp \\\n    params ip=10.1.9.2 pcmk_host_map=two:7")]})
-    assert (project.topology.fencing.method, dict(project.topology.fencing.pdus), project.findings) == ("ipmi", {}, [])
+    assert (project.topology.fencing.method, dict(project.topology.fencing.pdus), project.diagnostics) == ("ipmi", {}, [])
     assert "two) H='@bmc two@'" in project.files["adopted/files/usr/sbin/fence_apc_snmp"][0]
 
 
@@ -424,7 +424,7 @@ def test_services_that_wait_for_each_other_are_a_finding_and_no_refusal():
     project = with_resources(f"{more}order a inf: i1 i2\norder b inf: i2 i1\n")
     services = project.topology.services
     assert [services["i1"].after, services["i2"].after].count(()) == 1
-    assert any("order-in-a-circle" in one.rule for one in project.findings)
+    assert any("order-in-a-circle" in one.rule for one in project.diagnostics)
 
 
 def test_sbd_without_a_disk_and_two_nodes_is_refused_with_its_line():

@@ -4,10 +4,10 @@ import pytest
 
 from fenceline.config.lint.diagnostic import RULES
 from fenceline.core.errors import FencelineError
-from tests.accept.clusters import BOOTH, CLEAN, COROSYNC, CRM, GFS, found, marked, read
-from tests.accept.test_findings import RED
-from tests.accept.test_planted import PLANTED
-from tests.accept.test_twins import TWINS
+from tests.accept.clusters import BOOTH, CLEAN, COROSYNC, CRM, GFS, diagnose, apply_marked_changes, parse_config
+from tests.accept.test_findings import DEFECTS
+from tests.accept.test_planted import SEEDED_DEFECTS
+from tests.accept.test_twins import FIELD_DEFECTS
 
 AGENT = """\
 #!/bin/sh
@@ -324,33 +324,33 @@ WRONG = [
 def test_what_pcs_says_where_there_is_nothing_is_no_name():
     config = "Cluster Name: c\nPacemaker Nodes:\n a b\nResources:\n Resource: ip (class=ocf provider=heartbeat " \
         "type=IPaddr2)\n  Attributes: ip=10.1.4.80\nTags:\n No tags defined\nAlerts:\n No alerts defined\n"
-    assert read({"c.txt": config}).cib.tags == {}
+    assert parse_config({"c.txt": config}).cib.tags == {}
 
 
 def test_half_a_text_is_refused():
     with pytest.raises(FencelineError, match="crm.txt:4: .*not whole"):
-        read({"crm.txt": "".join(CRM.splitlines(keepends=True)[:4])})
+        parse_config({"crm.txt": "".join(CRM.splitlines(keepends=True)[:4])})
 
 
 @pytest.mark.parametrize("end", ["resource-stick", "resource-stickiness=", "", "x:", 'a="b'])
 def test_a_text_that_ends_within_a_word_is_refused(end):
     with pytest.raises(FencelineError, match="not whole"):
-        read({"crm.txt": CRM.replace("rsc-options: resource-stickiness=100\n", end)})
+        parse_config({"crm.txt": CRM.replace("rsc-options: resource-stickiness=100\n", end)})
 
 
 @pytest.mark.parametrize("name", SOFTWARE)
 def test_a_cluster_without_a_mistake_has_no_finding(name):
-    assert [one for one in found(SOFTWARE[name]) if not one.is_note] == []
+    assert [one for one in diagnose(SOFTWARE[name]) if not one.is_note] == []
 
 
 @pytest.mark.parametrize(("rule", "name", "changes"), WRONG, ids=[f"{one[0]}-{index}" for index, one
                                                                  in enumerate(WRONG)])
 def test_its_mistake_is_told_at_its_line_and_nothing_else_is(rule, name, changes):
-    files, wanted, _ = marked(SOFTWARE[name], changes)
-    told = [one for one in found(files) if not one.is_note]
+    files, wanted, _ = apply_marked_changes(SOFTWARE[name], changes)
+    told = [one for one in diagnose(files) if not one.is_note]
     assert {one.rule for one in told} == {rule}, told
     assert wanted <= {place for one in told for place in one.locations}
 
 
 def test_every_rule_has_a_red_test():
-    assert {one[0] for one in (*RED, *PLANTED, *WRONG, *TWINS)} == set(RULES)
+    assert {one[0] for one in (*DEFECTS, *SEEDED_DEFECTS, *WRONG, *FIELD_DEFECTS)} == set(RULES)

@@ -1,17 +1,19 @@
-"""Clusters of ``field`` that have no mistake, and their twins that have one: it is told at its line, and nothing else
-is. A line with ``§`` is to blame; ``*`` is the file of every node."""
+"""Defects seeded into the correct clusters of ``field``. Each must give exactly one error, at its line.
+
+``§`` marks a line that must be reported. ``*`` in a file name matches the file of every node.
+"""
 
 from fnmatch import fnmatch
 
 import pytest
 
-from tests.accept.clusters import found
+from tests.accept.clusters import diagnose
 from tests.accept.test_field import FIELD, handed
 
 LB, HA, NAS, LD = "*/keepalived.conf", "haproxy.cfg", "cluster.conf", "*/ldirectord.cf"
 NO_LIMIT = (" migration-threshold=1", "")
-#: (the rule, the cluster, {file: [(text, what takes its place)]})
-TWINS = [
+#: (rule id, cluster, {file: [(old text, new text)]})
+FIELD_DEFECTS = [
     ("replicas-not-told", "crm-pgsql-replication", {"crm.txt": [NO_LIMIT, ("rep_mode=sync", "rep_mode=none§")]}),
     ("heartbeat-wrong-bmc", "hb-nfs-dopd", {"*/ha.cf": [("right 10.14.9.12", "right 10.14.9.1X§"), (
         "left 10.14.9.11", "left 10.14.9.12§"), ("1X", "11")]}),
@@ -374,16 +376,16 @@ TWINS = [
     ("drbd-not-fenced", "crm-gcp-rsync", {"data.res": [("quorum majority", "quorum 1§")]}),
     ("volume-not-active", "pcs-kdump-first", {"cfg.sh": [("vgdb", "vdata"), ("lvname=lvdb", "lvname=lvdb2§")]}),
 ]
-#: The links of three replicas, each said by itself.
-LINKS = "".join(f"connection {{ host {one} address 10.44.2.1:{port}; host {other} address 10.44.2.2:{port}; }}\n"
-                for port, one, other in ((1, "kvm-a", "kvm-b"), (2, "kvm-a", "kvm-c"), (3, "kvm-b", "kvm-c")))
-#: What looks like a mistake, and is none.
-NONE = [
+#: The connections of three replicas, each in its own section.
+LINKS = "".join(f"connection {{ host {host} address 10.44.2.1:{port}; host {other} address 10.44.2.2:{port}; }}\n"
+                for port, host, other in ((1, "kvm-a", "kvm-b"), (2, "kvm-a", "kvm-c"), (3, "kvm-b", "kvm-c")))
+#: Changes that resemble a defect, but are correct.
+LOOKALIKES = [
     ("drbd-9-quorum", {"data.res": [("connection-mesh { hosts kvm-a kvm-b kvm-c; }", LINKS)]}),
     ("crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nrequirepass pea\nmasterauth pea\n")]}),
     ("ka-proxies-with-peers", {HA: [("    default_backend web", "    default_backend web\n    timeout\n    bind")]}),
     ("corosync-hostnames", {"rules.v4": [("", ":INPUT DROP [0:0]\n-A INPUT -p udp --dport 5404: -j ACCEPT\n")]}),
-    ("crm-redis", {"crm.txt": [("property", (  # it asks the database over the network
+    ("crm-redis", {"crm.txt": [("property", (  # It connects to the database over the network.
         "primitive queue systemd:sidekiq op start timeout=100 interval=0 op stop timeout=100 interval=0 op monitor "
         "interval=10 timeout=100\norder redis-first Mandatory: vip queue\nproperty"))]}),
     ("crm-booth", {"crm.txt": [('mysql \\\n\tparams config="/etc/mysql/my.cnf" datadir="/srv/ledger/mysql"', (
@@ -401,26 +403,26 @@ NONE = [
     ("ka-mysql", {"*/my.cnf": [("auto_", "# auto_"), ("server_id", "read_only = 1\nserver_id")]}),
     ("ka-mysql", {LB: [("10.88.0.100/24", "10.88.0.100/23\n        10.88.0.255")]}),
     ("ka-mysql", {"chk_mysql.sh": [("", "# /etc/keepalived/chk_mysql.sh\nmysqladmin -h 127.0.0.1 ping >/dev/null\n")]}),
-    ("hb-pgsql", {f"pg-{one}/my.cnf": [("", "[mysqld]\ndatadir = /var/lib/pgsql/my\nserver_id = 1\n")]
-                  for one in "ab"}),
+    ("hb-pgsql", {f"pg-{node}/my.cnf": [("", "[mysqld]\ndatadir = /var/lib/pgsql/my\nserver_id = 1\n")]
+                  for node in "ab"}),
     ("ka-three", {LB: [("/usr/bin/dig +short @127.0.0.1 health.local", "/usr/bin/test ! -e /tmp/maintenance")]}),
     ("ka-galera", {HA: [("option httpchk\n", "option httpchk\n    http-check expect ! status 500\n")]}),
     ("crm-guests", {"crm.txt": [("order o-dns", "order turns Serialize: vm-ldap vm-jira\norder o-dns")]}),
     ("corosync-hostnames", {"main.cf": [("", "# /etc/postfix/main.cf\nsmtp_bind_address = 10.1.4.1\n")]}),
-    ("ka-mail", {"mx12/*": [("via 10.77.0.1 ", "via 10.77.0.2 ")]}),  # each has a router of its own
+    ("ka-mail", {"mx12/*": [("via 10.77.0.1 ", "via 10.77.0.2 ")]}),  # Each director has its own router.
     *(("ka-mail", {f"mx1{number}/*": [("10.78.0.0/16 via 10.77.0.1", said)] for number, said in enumerate(pair, 1)})
       for pair in (("10.78.0.1 via 10.77.0.1", "10.78.0.1/32 via 10.77.0.1"), (
           "default via fe80::1", "::/0 via fe80::1"))),
     ("crm-names-and-proxy", {"crm.txt": [("monitor_ip=10.30.0.53", "monitor_ip=127.0.0.1")]}),
     ("cib-guests-by-rules", {"cib.xml": [('weekdays="7"', 'weekdays="6-7" months="1-12"')]}),
-    # names with a hyphen, which the mapper doubles
+    # The device mapper doubles the hyphens in a name.
     *(("cman-fabric", {NAS: [("/dev/vgpg/lvpg", device), ('lv_name="lvpg"', 'lv_name="lv-pg"')]})
       for device in ("/dev/vgpg/lv-pg", "/dev/mapper/vgpg-lv--pg")),
     ("hb-mail-web", {"*/haresources": [("vg_www", "vg-www")]}),
     ("cman-fabric", {NAS: [('depend="service:pg"', 'depend="vm:tc"'), (
         '<service name="pg"', '<vm name="tc" path="/srv/vm"/><service name="pg"')]}),
     ("crm-two-groups", {"crm.txt": [("ip-pg pg", "ip-pg\ncolocation with-disk 5000: pg g-pg\norder o g-pg pg")]}),
-    ("crm-firewalls", {  # the third only votes
+    ("crm-firewalls", {  # The third node only votes.
         "crm.txt": [("node 168427522: fw-b", "node 168427522: fw-b\nnode 3: fw-c"), ("=ignore", "=stop"), (
             "eth-out meta", "eth-out meta clone-max=2"), ("location needs-wan", (
                 "primitive st-c stonith:fence_ilo4 params ipaddr=10.16.9.3 login=fence passwd=Ilo-5 pcmk_host_list=fw-c"
@@ -431,27 +433,27 @@ NONE = [
 ]
 
 
-def twin(name, changes):
-    """(the files of a cluster with ``changes``, the lines that are to blame)"""
-    files = {one.name: one.source.text for one in handed(FIELD / name)}
+def seed_defect(name, changes):
+    """Return the files of the cluster ``name`` with ``changes`` applied, and the locations that must be reported."""
+    files = {input_file.name: input_file.source.text for input_file in handed(FIELD / name)}
     for pattern, pairs in changes.items():
-        for file in [one for one in files if fnmatch(one, pattern)] or [pattern]:
+        for file in [candidate for candidate in files if fnmatch(candidate, pattern)] or [pattern]:
             for old, new in pairs:
                 assert old in files.setdefault(file, ""), (file, old)
                 files[file] = files[file].replace(old, new) if old else new
-    places = {f"{file}:{number}" for file, text in files.items()
+    locations = {f"{file}:{number}" for file, text in files.items()
               for number, line in enumerate(text.splitlines(), 1) if "§" in line}
-    return {file: text.replace("§", "") for file, text in files.items()}, places
+    return {file: text.replace("§", "") for file, text in files.items()}, locations
 
 
-@pytest.mark.parametrize(("name", "changes"), NONE)
-def test_a_twin_that_only_looks_wrong_has_no_finding(name, changes):
-    assert [one.message for one in found(twin(name, changes)[0]) if not one.is_note] == []
+@pytest.mark.parametrize(("name", "changes"), LOOKALIKES)
+def test_a_lookalike_is_not_an_error(name, changes):
+    assert [diagnostic.message for diagnostic in diagnose(seed_defect(name, changes)[0]) if not diagnostic.is_note] == []
 
 
-@pytest.mark.parametrize(("rule", "name", "changes"), TWINS,
-                         ids=[f"{one[0]}-{index}" for index, one in enumerate(TWINS)])
-def test_the_twin_with_a_mistake_is_told_from_the_one_without(rule, name, changes):
-    files, wanted = twin(name, changes)
-    told, = (one for one in found(files) if not one.is_note)
-    assert told.rule == rule and wanted and wanted <= set(told.locations), told
+@pytest.mark.parametrize(("rule", "name", "changes"), FIELD_DEFECTS,
+                         ids=[f"{defect[0]}-{index}" for index, defect in enumerate(FIELD_DEFECTS)])
+def test_a_seeded_defect_gives_one_error_at_its_line(rule, name, changes):
+    files, required = seed_defect(name, changes)
+    error, = (diagnostic for diagnostic in diagnose(files) if not diagnostic.is_note)
+    assert error.rule == rule and required and required <= set(error.locations), error
