@@ -12,9 +12,9 @@ from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director, expand_includes
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
-from fenceline.config.convert.lvs_cluster.virtual_servers import import_first_virtual_server, virtual_servers
+from fenceline.config.convert.keepalived.virtual_servers import import_first_virtual_server, virtual_servers
 from fenceline.config.formats.names import identifier
-from fenceline.config.convert.lvs_cluster.track_scripts import PROCESS_TRACKERS, import_proxy
+from fenceline.config.convert.keepalived.track_scripts import PROCESS_TRACKERS, import_proxy
 from fenceline.config.formats.source import DocumentExcerpt, Source
 from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, VrrpInstance, advert_mismatches
 from fenceline.core.errors import FencelineError
