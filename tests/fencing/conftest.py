@@ -1,4 +1,4 @@
-"""A rack of BMCs in a fabric of its own, against machines that only remember."""
+"""A rack of BMCs in a private fabric, connected to fake machines that record their calls."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from fenceline.observe.log import EventLog
 from tests.clocks import PATIENCE, now_ns
 from tests.fabrics import real_fabric, skip_unless
 
-#: So often ipmitool asks, once a second, until it is answered.
-PATIENT = 100
+#: How often ipmitool retries, once a second.
+MAX_RETRIES = 100
 TOPOLOGY = Path(__file__).parents[2] / "topologies" / "web-iscsi.yaml"
 
 
 class FakeMachine:
-    """A machine as the rack sees it. It starts as soon as it ``may_start``; ``broken`` makes its driver fail."""
+    """A fake machine for the rack. ``start`` blocks until ``may_start`` is set; ``broken`` makes its driver fail."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -60,14 +60,14 @@ class Bench:
     def __init__(self, fabric: Fabric, topology, rack: BmcRack, log: EventLog, machines) -> None:
         self.fabric, self.topology, self.rack, self.log, self.machines = fabric, topology, rack, log, machines
 
-    def client(self, node: str, *words: str, password: str = "", tries: int = PATIENT) -> tuple[int, str]:
-        """ipmitool's return code and output."""
-        done = subprocess.run(
+    def client(self, node: str, *arguments: str, password: str = "", tries: int = MAX_RETRIES) -> tuple[int, str]:
+        """Return ipmitool's exit status and output."""
+        result = subprocess.run(
             self.fabric.command(["ipmitool", "-I", "lanplus", "-H", str(bmc_address(self.topology, node)),
-                                 "-U", "fenceline", "-E", "-N", "1", "-R", str(tries), *words]),
+                                 "-U", "fenceline", "-E", "-N", "1", "-R", str(tries), *arguments]),
             env={"IPMI_PASSWORD": password or "secret", "PATH": os.environ["PATH"]}, capture_output=True,
             text=True, timeout=PATIENCE, check=False)
-        return done.returncode, done.stdout + done.stderr
+        return result.returncode, result.stdout + result.stderr
 
     def power(self, node: str, action: str, **options) -> tuple[int, str]:
         return self.client(node, "chassis", "power", action, **options)

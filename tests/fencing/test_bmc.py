@@ -1,4 +1,4 @@
-"""The BMCs, asked by the tools that clusters ask with."""
+"""The virtual BMCs, tested with the tools that clusters use."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from fenceline.fencing.bmc import BmcMode
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import bmc_address
 from tests.clocks import PATIENCE, eventually
-from tests.fencing.conftest import PATIENT
+from tests.fencing.conftest import MAX_RETRIES
 
 ONE, OTHER = "rs-01", "rs-02"
 
 
-class Held(HostClock):
-    """The host's clock, by which no sleep ends before ``go_on`` is set."""
+class BlockingClock(HostClock):
+    """The host's clock, but every sleep lasts until ``go_on`` is set."""
 
     def __init__(self) -> None:
         self.go_on = threading.Event()
@@ -36,7 +36,7 @@ class Held(HostClock):
 
 @pytest.fixture
 def later(bench, monkeypatch):
-    """What a device is to do in so many ``seconds``: the next of it ``comes`` when a test says so."""
+    """Capture the rack's delayed actions. ``seconds`` lists their delays, and ``comes`` runs the next one."""
     due = []
     loop = bench.rack._loop
     monkeypatch.setattr(loop, "later", lambda seconds, action: due.append((seconds, action)))
@@ -61,7 +61,7 @@ def test_a_paused_machine_is_on(bench):
     assert "is on" in bench.power(ONE, "status")[1]
 
 
-def test_off_cuts_the_power_of_this_node_only_and_is_told(bench):
+def test_off_cuts_the_power_of_this_node_only_and_is_logged(bench):
     assert bench.power(ONE, "off")[0] == 0
     assert bench.machines[ONE].calls == ["power_off fence"]
     assert bench.machines[OTHER].calls == []
@@ -87,10 +87,10 @@ def test_reset_is_a_cut_and_a_start(bench):
     assert bench.machines[ONE].calls == ["power_off fence", "start"]
 
 
-def test_a_server_runs_on_for_a_moment_after_its_bmc_has_said_yes(bench, monkeypatch):
-    """So two nodes that shoot each other at the same time both die."""
+def test_a_server_keeps_running_briefly_after_its_bmc_acknowledges(bench, monkeypatch):
+    """So two nodes that fence each other at the same time both die."""
     monkeypatch.setattr(bench.rack, "_cut_s", 4.0)
-    monkeypatch.setattr(bench.log, "clock", Held())
+    monkeypatch.setattr(bench.log, "clock", BlockingClock())
     assert [bench.power(node, "off")[0] for node in (ONE, OTHER)] == [0, 0]
     assert "is on" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
     bench.log.clock.go_on.set()
@@ -107,7 +107,7 @@ def test_cycle_of_a_machine_that_is_off_is_refused(bench):
     assert bench.peer_views("bmc.done")[-1][1]["ok"] is False
 
 
-def test_a_driver_that_fails_is_heard_by_the_client(bench):
+def test_a_driver_failure_is_reported_to_the_client(bench):
     bench.machines[ONE].broken = True
     assert bench.power(ONE, "off")[0] != 0
     assert bench.peer_views("bmc.done") == [(ONE, {"action": "off", "ok": False, "error": "the driver is gone"})]
@@ -115,7 +115,7 @@ def test_a_driver_that_fails_is_heard_by_the_client(bench):
     assert f"could not switch {ONE} (off): the driver is gone" in broken[1]["reason"]
 
 
-def test_a_start_that_fails_breaks_the_run_as_its_client_was_told_that_it_is_done(bench):
+def test_a_start_that_fails_after_the_reply_breaks_the_run(bench):
     bench.machines[ONE].state, bench.machines[ONE].broken = Power.OFF, True
     assert bench.power(ONE, "on")[0] == 0
     bench.log.wait_for(lambda e: e.kind == "bmc.done" and not e.data["ok"], PATIENCE,
@@ -129,7 +129,7 @@ def test_a_wrong_password_is_refused(bench):
     assert bench.machines[ONE].calls == []
 
 
-def test_silent_and_back(bench):
+def test_silent_mode_ignores_requests_until_it_ends(bench):
     bench.rack.set_mode(ONE, BmcMode.SILENT)
     assert bench.power(ONE, "off", tries=1)[0] != 0
     assert bench.machines[ONE].calls == []
@@ -147,7 +147,7 @@ def test_wrong_password_mode(bench):
     assert bench.power(ONE, "off")[0] == 0
 
 
-def test_a_liar_says_off_and_cuts_nothing(bench):
+def test_lying_mode_reports_off_without_cutting_the_power(bench):
     bench.rack.set_mode(ONE, BmcMode.LIES)
     assert "is on" in bench.power(ONE, "status")[1]
     assert bench.power(ONE, "off")[0] == 0
@@ -158,12 +158,12 @@ def test_a_liar_says_off_and_cuts_nothing(bench):
     assert "is on" in bench.power(ONE, "status")[1]
 
 
-def test_an_early_one_says_off_at_once_and_cuts_later(bench, later):
+def test_early_mode_reports_off_at_once_and_cuts_later(bench, later):
     bench.rack.set_mode(ONE, BmcMode.EARLY(1.5))
     assert bench.power(ONE, "off")[0] == 0
     assert "is off" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
     assert bench.peer_views("bmc.done")[0] == (ONE, {"action": "off", "ok": True, "error": None, "mode": "early"})
-    assert bench.power(ONE, "on")[0] == 0  # as fence_ipmilan does: on again as soon as it is told that it is off
+    assert bench.power(ONE, "on")[0] == 0  # like fence_ipmilan: power on as soon as the status is off
     assert "is on" in bench.power(ONE, "status")[1]
     assert later.seconds == [1.5, 1.5]
     later.expect_next_event()
@@ -173,13 +173,13 @@ def test_an_early_one_says_off_at_once_and_cuts_later(bench, later):
     assert bench.machines[ONE].calls == ["power_off fence", "start"]
     assert [data["action"] for _, data in bench.peer_views("bmc.done")].count("off") == 1
     bench.machines[ONE].state = Power.OFF
-    # all is done that was said to be: it tells the truth again
+    # Once all acknowledged actions have run, it reports the real state again.
     eventually(lambda: "is off" in bench.power(ONE, "status")[1])
 
 
 @pytest.fixture
 def buttons(bench):
-    """Whose button was pressed; ``obeys`` makes a machine switch itself off."""
+    """Record whose power button was pressed. A machine in ``obeys`` then switches itself off."""
     pressed, obeys = [], set()
 
     def press(node):
@@ -191,7 +191,7 @@ def buttons(bench):
     bench.rack._press = lambda node: None
 
 
-def test_a_gentle_one_lets_the_machine_switch_itself_off(bench, buttons):
+def test_gentle_mode_lets_the_machine_shut_down(bench, buttons):
     buttons.obeys.add(ONE)
     bench.rack.set_mode(ONE, BmcMode.GENTLE(2 * PATIENCE))
     assert bench.power(ONE, "cycle")[0] == 0
@@ -199,8 +199,8 @@ def test_a_gentle_one_lets_the_machine_switch_itself_off(bench, buttons):
     assert buttons.pressed == [(ONE, True)] and not bench.rack.has_pressed(ONE)
 
 
-def test_a_gentle_one_cuts_the_power_of_a_machine_that_does_not_hear(bench, buttons, monkeypatch):
-    monkeypatch.setattr(bench.log, "clock", Held())
+def test_gentle_mode_cuts_the_power_of_a_machine_that_ignores_the_button(bench, buttons, monkeypatch):
+    monkeypatch.setattr(bench.log, "clock", BlockingClock())
     bench.rack.set_mode(ONE, BmcMode.GENTLE(1))
     assert bench.power(ONE, "off")[0] == 0
     assert "is on" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
@@ -209,9 +209,9 @@ def test_a_gentle_one_cuts_the_power_of_a_machine_that_does_not_hear(bench, butt
     assert bench.machines[ONE].calls == ["power_off fence"] and buttons.pressed == [(ONE, True)]
 
 
-def test_one_on_the_node_s_supply_is_dead_when_that_is(bench):
+def test_a_bmc_on_the_node_supply_is_dead_after_a_power_cut(bench):
     bench.rack.set_mode(ONE, BmcMode.ON_NODE_SUPPLY)
-    assert bench.power(ONE, "off")[0] == 0  # by the device: its node's supply is as good as ever
+    assert bench.power(ONE, "off")[0] == 0  # fencing does not interrupt the supply
     bench.log.record("machine", ONE, "power.off", {"why": "fence"})
     assert "is off" in bench.power(ONE, "status")[1]
     assert bench.power(ONE, "on")[0] == 0 and bench.machines[ONE].started.wait(PATIENCE)
@@ -221,13 +221,13 @@ def test_one_on_the_node_s_supply_is_dead_when_that_is(bench):
     assert bench.power(OTHER, "status")[0] == 0
     bench.machines[ONE].state = Power.ON
     assert "is on" in bench.power(ONE, "status")[1]
-    # it has its supply again, and is fenced before it executes. Seen: its device was dead again, for good
+    # Regression: a node that was fenced during its boot delay left its BMC dead for good.
     assert bench.power(ONE, "off")[0] == 0
     assert "is off" in bench.power(ONE, "status")[1]
 
 
 @pytest.mark.parametrize("action", ["cycle", "reset", "off"])
-def test_one_that_gives_no_power_again(bench, action):
+def test_leaves_off_mode_never_restores_the_power(bench, action):
     bench.rack.set_mode(ONE, BmcMode.LEAVES_OFF)
     assert bench.power(ONE, action)[0] == 0
     assert bench.power(ONE, "on")[0] == 0
@@ -235,14 +235,14 @@ def test_one_that_gives_no_power_again(bench, action):
     assert bench.machines[ONE].calls == ["power_off fence"]
 
 
-def test_a_slow_bmc_does_it_once_and_does_not_hold_up_the_others(bench, later, monkeypatch):
+def test_slow_mode_acts_once_and_does_not_delay_other_bmcs(bench, later, monkeypatch):
     bench.rack.set_mode(ONE, BmcMode.SLOW(3))
     endpoint, heard = bench.rack._devices[ONE].endpoint, []
     receive = endpoint.receive
     monkeypatch.setattr(endpoint, "receive", lambda: (heard.append(1), receive()))
     asked = subprocess.Popen(
         bench.fabric.command(["ipmitool", "-I", "lanplus", "-H", str(bmc_address(bench.topology, ONE)), "-U",
-                              "fenceline", "-E", "-N", "1", "-R", str(PATIENT), "chassis", "power", "off"]),
+                              "fenceline", "-E", "-N", "1", "-R", str(MAX_RETRIES), "chassis", "power", "off"]),
         env={"IPMI_PASSWORD": "secret", "PATH": os.environ["PATH"]}, stdout=subprocess.PIPE)
     eventually(lambda: later.seconds == [3], "the request")
     before = len(heard)
@@ -269,7 +269,7 @@ def test_a_mode_for_a_node_without_a_bmc_is_refused(bench):
         bench.rack.set_mode(ONE, BmcMode.WRONG_NODE("nobody"))
 
 
-def test_noise_does_no_harm(bench):
+def test_malformed_packets_are_ignored(bench):
     with bench.fabric.entered():
         sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     address = (str(bmc_address(bench.topology, ONE)), 623)
@@ -313,13 +313,13 @@ class Relay:
 
 
 def test_one_source_port_for_two_bmcs_does_not_mix_them_up(bench):
-    """An ephemeral port comes again; and a client that died leaves its session open."""
+    """Ephemeral ports are reused, and a client that died leaves its session open."""
     with contextlib.closing(Relay(bench)) as relay:
         for node, action in ((ONE, "status"), (OTHER, "off"), (ONE, "status"), (OTHER, "status")):
             relay.bmc = (str(bmc_address(bench.topology, node)), 623)
             done = subprocess.run(
                 bench.fabric.command(["ipmitool", "-I", "lanplus", "-H", "127.0.0.1", "-p", str(relay.port),
-                                      "-U", "fenceline", "-E", "-N", "1", "-R", str(PATIENT), "chassis", "power",
+                                      "-U", "fenceline", "-E", "-N", "1", "-R", str(MAX_RETRIES), "chassis", "power",
                                       action]),
                 env={"IPMI_PASSWORD": "secret", "PATH": os.environ["PATH"]}, capture_output=True, text=True,
                 timeout=PATIENCE, check=False)

@@ -1,4 +1,4 @@
-"""What a BMC draws comes from the world it is in."""
+"""A BMC's random numbers come from its cluster's clock."""
 
 from __future__ import annotations
 
@@ -10,22 +10,22 @@ from pyghmi.ipmi.private import serversession
 from fenceline.fencing.ipmi import Endpoint
 from fenceline.machines.virtual.clock import VirtualClock
 
-_ASK = bytes.fromhex("0600ff07" "0610" "00000000" "00000000" "2000"  # RMCP+, open session
+_OPEN_SESSION = bytes.fromhex("0600ff07" "0610" "00000000" "00000000" "2000"  # RMCP+, open session
                      "00000000" "a4a3a2a0" "0000000801000000" "0100000801000000" "0200000801000000")
 
 
 def answers(seed: int) -> list[bytes]:
-    """What two sessions are given to begin with, and the BMC's own id."""
+    """Return the replies to two open-session requests, and the BMC's UUID."""
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
-    clock, said = VirtualClock(seed), []
+    clock, replies = VirtualClock(seed), []
     with ours, theirs:
-        endpoint = Endpoint(ours, {"fenceline": "x"}, lambda *asked: None, clock)
-        endpoint.send = lambda packet, client: said.append(packet)
+        endpoint = Endpoint(ours, {"fenceline": "x"}, lambda *request: None, clock)
+        endpoint.send = lambda packet, client: replies.append(packet)
         for number in (b"\x01", b"\x02"):
-            theirs.send(_ASK[:16] + number + _ASK[17:])
+            theirs.send(_OPEN_SESSION[:16] + number + _OPEN_SESSION[17:])
             endpoint.receive()
         clock.end()
-        return [*said, endpoint.uuid.bytes]
+        return [*replies, endpoint.uuid.bytes]
 
 
 def test_sessions_and_ids_come_from_the_seed():
@@ -35,5 +35,5 @@ def test_sessions_and_ids_come_from_the_seed():
     assert not set(answers(2)) & set(first)
 
 
-def test_pyghmi_keeps_the_rest_of_its_os():
+def test_pyghmi_can_still_use_the_rest_of_os():
     assert serversession.os.path is os.path and len(serversession.os.urandom(5)) == 5

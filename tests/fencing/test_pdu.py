@@ -1,4 +1,4 @@
-"""Power distribution units: SNMP as their clients speak it, and the power of who is plugged in."""
+"""The virtual PDUs: SNMP as real clients use it, and the power of the connected machines."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ NODE = "rs-01"
 
 
 class Units(Bench):
-    """A bench with units, and their client."""
+    """A bench with PDUs and an SNMP client."""
 
     units: PduRack
 
     def send(self, unit: str, outlet: int, value: int | None = None, community: str = "secret",
              within: float = PATIENCE) -> object:
-        """What the outlet's state is, or the answer to an order; None where none comes ``within`` so many seconds."""
+        """Get or set an outlet's state. Return the reply's value, or None if none arrives in ``within`` seconds."""
         with self.fabric.entered():
             sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         with sock:
@@ -95,30 +95,30 @@ def test_a_bmc_on_its_nodes_supply_is_dead_without_it(bench):
     assert bench.power(NODE, "status")[0] == 0
 
 
-def test_who_does_not_know_the_community_hears_nothing(bench):
+def test_a_wrong_community_gets_no_reply(bench):
     assert bench.send("pdu-a", 1, community="public", within=0.5) is None
     assert bench.send("pdu-a", 1, 2, community="public", within=0.5) is None and bench.send("pdu-a", 1) == 1
 
 
-def test_one_that_is_dead_says_so_and_keeps_its_outlets_on(bench, monkeypatch):
+def test_a_dead_pdu_is_confirmed_and_keeps_its_outlets_on(bench, monkeypatch):
     class Site:
         topology, fabric, pdus, bmc_password = bench.topology, bench.fabric, bench.units, "secret"
     fault = make_fault("pdu-dead", unit="pdu-a")
-    monkeypatch.setattr("fenceline.faults.pdu._SNMP_TIMEOUT_S", PATIENCE)  # with who answers
+    monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", PATIENCE)  # long enough for a live PDU
     with pytest.raises(FaultError, match="still answers"):
         fault.confirm(Site, 0)
     fault.inject(Site)
-    monkeypatch.setattr("fenceline.faults.pdu._SNMP_TIMEOUT_S", 0.5)
+    monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", 0.5)
     assert fault.confirm(Site, 0) == {"snmp": "no answer"} and bench.send("pdu-a", 1, 2, within=0.5) is None
     with pytest.raises(FaultError, match="does not answer"):
         fault.confirm_healed(Site)
     fault.heal(Site)
-    monkeypatch.setattr("fenceline.faults.pdu._SNMP_TIMEOUT_S", PATIENCE)
+    monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", PATIENCE)
     assert fault.confirm_healed(Site) == {"outlets": {"1": 1, "2": 1}}
 
 
 @pytest.mark.parametrize("tool", ["snmpget", "snmpwalk"])
-def test_the_clients_of_the_field_understand_it(bench, tool):
+def test_net_snmp_clients_understand_the_replies(bench, tool):
     if shutil.which(tool) is None:
         pytest.skip(f"{tool} is not installed")
     name = ".".join(map(str, STATE if tool == "snmpwalk" else (*STATE, 1)))
@@ -128,7 +128,7 @@ def test_the_clients_of_the_field_understand_it(bench, tool):
     assert done.returncode == 0 and f".{'.'.join(map(str, STATE))}.1 1" in done.stdout, done.stderr
 
 
-def test_packets_by_the_book():
+def test_encoding_round_trips_and_garbage_is_dropped():
     table = {(1, 3, 6, 1, 200, 1): 5, (1, 3, 6, 1, 200, 2): b"x" * 200, (1, 3, 6, 1, 4, 70000): (1, 3, 6)}
     for name, value in table.items():
         assert snmp.first_value(snmp.respond(snmp.encode_request(-3, "c", name), "c", table, lambda *_: False)) == value

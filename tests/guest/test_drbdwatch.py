@@ -1,4 +1,4 @@
-"""What DRBD 8.4.11 says, recorded in a guest (drbd-utils 9.22): its event stream and /proc/drbd."""
+"""Parsing DRBD 8.4.11's event stream and /proc/drbd, as recorded in a guest (drbd-utils 9.22)."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def fed(text: str, state: DrbdState | None = None):
     return [change for line in text.splitlines() for change in state.feed(line)]
 
 
-def test_what_is_there_at_first():
+def test_the_initial_state():
     assert fed(FIRST) == [
         ("drbd.role", {"resource": "r0", "role": "Secondary"}),
         ("drbd.connection", {"resource": "r0", "connection": "Connected", "peer_role": "Secondary"}),
@@ -49,7 +49,7 @@ def test_what_is_there_at_first():
         ("drbd.disk", {"resource": "r0", "disk": "UpToDate", "peer_disk": "UpToDate", "replication": "Established"})]
 
 
-def test_a_change_is_told_once():
+def test_a_change_is_reported_once():
     state = DrbdState({"r0": 0})
     fed(FIRST, state)
     assert fed("change resource name:r0 role:Primary", state) == [("drbd.role", {"resource": "r0", "role": "Primary"})]
@@ -65,7 +65,7 @@ def test_a_resource_that_is_taken_down():
     assert gone == [("drbd.role", {"resource": "r0", "role": "Unconfigured"})]
 
 
-def test_helpers_are_told_when_called_and_when_they_have_ended():
+def test_helpers_are_reported_when_called_and_when_they_end():
     told = {"resource": "r0", "helper": "before-resync-source"}
     assert fed(HELPER) == [("drbd.helper", {**told, "status": None})]
     assert fed(HELPER.replace("call", "response") + " status:0") == [("drbd.helper", {**told, "status": 0})]
@@ -74,11 +74,11 @@ def test_helpers_are_told_when_called_and_when_they_have_ended():
         ("drbd.helper", {"resource": "r0", "helper": "fence-peer", "status": 4})]
 
 
-def test_other_resources_are_nobodys_business():
+def test_other_resources_are_ignored():
     assert fed("change resource name:r7 role:Primary") == []
 
 
-def test_the_end_of_the_stream_voids_all():
+def test_the_end_of_the_stream_invalidates_all_states():
     state = DrbdState({"r0": 0})
     fed(FIRST, state)
     state.lost()
@@ -86,7 +86,7 @@ def test_the_end_of_the_stream_voids_all():
 
 
 @pytest.mark.parametrize("line", ["", "no resources defined!", "exists"])
-def test_what_is_no_event(line):
+def test_lines_that_are_not_events(line):
     with pytest.raises(ValueError, match="not a line of events2"):
         parse_event(line)
 
@@ -100,7 +100,7 @@ def test_blocks_out_of_sync():
     assert ("drbd.oos", {"resource": "r1", "kib": 65276}) in state.snapshot()
 
 
-def test_the_stream_is_followed_and_its_end_told():
+def test_the_stream_is_followed_and_its_end_is_reported():
     import threading
     told, ended = [], threading.Event()
 

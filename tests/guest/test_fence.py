@@ -1,4 +1,4 @@
-"""The fencing agent that serves all nodes by plug, as a cluster manager calls it."""
+"""The fence agent that selects nodes by plug, called as a cluster manager calls it."""
 
 from __future__ import annotations
 
@@ -28,19 +28,19 @@ def asked(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("lines", [["action=off\n", "plug=rs-02\n"], ["# c\n", "option=off\n", "port=rs-02\n"],
                                    ["action=off\n", "nodename=rs-02\n"]])
-def test_a_plug_is_a_nodes_bmc(asked, lines):
+def test_a_plug_selects_the_bmc_of_a_node(asked, lines):
     assert fence.main([], lines) == 0
     assert {"ip=10.71.4.112", "action=off", "password=x y", "lanplus=1"} <= set(asked())
 
 
 def test_options_on_the_command_line(asked):
-    assert fence.main(["-o", "status", "--plug=rs-01"], []) == 2  # as fence_ipmilan says "off"
+    assert fence.main(["-o", "status", "--plug=rs-01"], []) == 2  # fence_ipmilan's status for "off"
     assert "ip=10.71.4.111" in asked()
     with pytest.raises(SystemExit, match="unknown option -z"):
         fence.main(["-z"], [])
 
 
-def test_what_it_is_and_whom_it_serves(asked, capsys):
+def test_metadata_and_list(asked, capsys):
     assert fence.main([], ["action=metadata\n"]) == 0
     told = ElementTree.fromstring(capsys.readouterr().out)
     assert {one.get("name") for one in told.iter("action")} >= {"off", "on", "reboot", "monitor", "list"}
@@ -51,11 +51,11 @@ def test_what_it_is_and_whom_it_serves(asked, capsys):
 
 @pytest.mark.parametrize("lines", [["action=off\n"], ["action=off\n", "plug=rs-09\n"],
                                    ["action=lift\n", "plug=rs-01\n"]])
-def test_what_it_can_not_do_it_refuses(asked, capsys, lines):
+def test_unsupported_requests_are_refused(asked, capsys, lines):
     assert fence.main([], lines) == 1
     assert "there are on, off, reboot, status of rs-01, rs-02" in capsys.readouterr().err
 
 
-def test_it_runs_by_itself():
+def test_it_runs_standalone():
     ran = subprocess.run([sys.executable, fence.__file__, "-o", "metadata"], capture_output=True, check=True)
     assert b"resource-agent" in ran.stdout

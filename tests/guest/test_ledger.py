@@ -1,4 +1,4 @@
-"""The ledger's daemon and its client, over a real socket."""
+"""The append workload's server and client, over a real socket."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def port():
         return free.getsockname()[1]
 
 
-def test_what_it_answers(tmp_path):
+def test_responses(tmp_path):
     ledger = Ledger(str(tmp_path / "ledger.txt"), True)
     assert handle_request(ledger, b"GET", b"/", b"") == (200, b"")
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
@@ -45,14 +45,14 @@ def test_what_it_answers(tmp_path):
     assert handle_request(ledger, b"GET", b"/ledger", b"")[1].split() == [b"7", socket.gethostname().encode(), b"1"]
 
 
-def test_a_disk_that_refuses_is_no_acknowledgement(tmp_path):
+def test_a_failed_write_is_not_acknowledged(tmp_path):
     ledger = Ledger(str(tmp_path / "ledger.txt"), True)
     ledger._fd = -1
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 500
 
 
 def test_nothing_is_left_of_a_record_that_did_not_fit(tmp_path, monkeypatch):
-    """Seen on a full disk: "a line that nobody wrote: '3136 gfs'"."""
+    """Regression: a full disk left the partial line '3136 gfs', which no client had written."""
     ledger, write = Ledger(str(tmp_path / "ledger.txt"), True), os.write
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
     with monkeypatch.context() as full:
@@ -62,8 +62,8 @@ def test_nothing_is_left_of_a_record_that_did_not_fit(tmp_path, monkeypatch):
     assert parse_records(ledger.read().decode()) == [[7, socket.gethostname(), 1], [9, socket.gethostname(), 3]]
 
 
-def test_a_shared_ledger_puts_each_record_aside_first_and_clears_up(tmp_path, monkeypatch):
-    """The file of its own is what needs the cluster's lock manager; what a dead node left of them goes at the start."""
+def test_a_shared_file_gets_a_temporary_file_per_record_and_cleans_up(tmp_path, monkeypatch):
+    """Creating the temporary file needs the lock manager. Leftovers of a dead node are removed at the start."""
     left = tmp_path / f"ledger.txt.{socket.gethostname()}.9"
     left.write_text("x")
     other = tmp_path / "ledger.txt.another-node.9"
@@ -79,7 +79,7 @@ def test_a_shared_ledger_puts_each_record_aside_first_and_clears_up(tmp_path, mo
     assert sorted(path.name for path in tmp_path.iterdir()) == ["ledger.txt", other.name]
 
 
-def test_no_record_without_its_file_aside(tmp_path):
+def test_no_record_is_written_if_its_temporary_file_fails(tmp_path):
     ledger = Ledger(str(tmp_path / "ledger.txt"), True, True)
     ledger._temporary_prefix = str(tmp_path / "no-such-folder" / "x")
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 500
@@ -87,7 +87,7 @@ def test_no_record_without_its_file_aside(tmp_path):
 
 
 @pytest.mark.parametrize("shared", [True, False])
-def test_who_appends_to_a_shared_ledger_has_locked_it(tmp_path, shared):
+def test_an_append_to_a_shared_file_holds_the_lock(tmp_path, shared):
     """Two nodes that append at the same moment would overwrite each other's records on GFS2."""
     path = tmp_path / "ledger.txt"
     ledger, answers = Ledger(str(path), True, shared), []
@@ -99,11 +99,11 @@ def test_who_appends_to_a_shared_ledger_has_locked_it(tmp_path, shared):
         assert (path.read_bytes() == b"") == shared == (answers == [])
     append.join(PATIENCE)
     assert answers == [(200, b"")] and path.read_bytes().startswith(b"7 ")
-    with path.open("rb") as other_node:  # it has let go of it
+    with path.open("rb") as other_node:  # the lock has been released
         fcntl.flock(other_node, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
-def test_no_record_without_the_lock_and_none_is_kept_by_a_failure(tmp_path, monkeypatch):
+def test_no_record_is_written_without_the_lock_and_a_failure_releases_it(tmp_path, monkeypatch):
     path = tmp_path / "ledger.txt"
     ledger = Ledger(str(path), True, True)
     write = os.write
@@ -124,7 +124,7 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
                                str(tmp_path / "pid"), "1", "0"])
     log = EventLog()
     loop = ObserverLoop(log)
-    assert AppendClient(_Host(), logs.topology(), log, loop).services == ()  # nginx is none
+    assert AppendClient(_Host(), logs.topology(), log, loop).services == ()  # nginx is not an append workload
     daemon_settings = Thing(port=port, is_ledger=True)
     service = Thing(vip=Thing(address="127.0.0.1"), daemon=daemon_settings, protocol="http", question=None,
                     asked_every=None, port=port,
@@ -152,7 +152,7 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
     assert not [event for event in log.events() if event.kind == "broken"]
 
 
-def test_lines_of_a_ledger():
+def test_parsing_records():
     assert parse_record("5 rs-01 7") == [5, "rs-01", 7]
     assert parse_record("\x00\x00") == [None, "\x00\x00", None]
     assert parse_records("1 a 1\n" + "\x00" * 300 + "4 a 4\n") == [[1, "a", 1], [None, "\x00" * 200, None], [4, "a", 4]]

@@ -1,4 +1,4 @@
-"""Who is a member, as the guest's watches read it; lines as heartbeat 3.0.6 wrote them."""
+"""How the guest's watchers determine cluster membership. The log lines are from heartbeat 3.0.6."""
 
 import os
 
@@ -85,20 +85,20 @@ def test_a_killed_heartbeat_has_no_members_though_its_log_says_so(follow):
     assert follow.peer_views[-1] == {"quorate": False, "members": []}
 
 
-def test_a_new_log_is_read_from_its_begin(follow):
+def test_a_new_log_is_read_from_its_start(follow):
     follow(START, UP, PEER_ACTIVE)
     follow.log.write_text("")
     assert follow(START, ACTIVE) == {"quorate": True, "members": ["node1"]}
 
 
-def test_keepalived_counts_itself_when_every_instance_has_its_place(tmp_path):
+def test_keepalived_is_a_member_once_every_instance_has_a_state(tmp_path):
     told = []
     pid = tmp_path / "pid"
     one = KeepalivedWatch({"self": "lb1", "nodes": ["lb1", "lb2"], "instances": ["web"]},
                           lambda state, _: told.append(state), str(tmp_path), str(pid))
     one.look()
     (tmp_path / "vrrp-web").write_text("MASTER\n")
-    one.look()  # what an earlier keepalived left behind
+    one.look()  # left by an earlier keepalived
     pid.write_text(str(os.getpid()))
     one.look()
     (tmp_path / "vrrp-web").write_text("FAULT\n")
@@ -107,7 +107,7 @@ def test_keepalived_counts_itself_when_every_instance_has_its_place(tmp_path):
     assert told[2]["members"] == ["lb1"]
 
 
-def test_corosync_s_members_have_the_names_of_its_configuration(tmp_path):
+def test_corosync_members_are_named_as_in_its_configuration(tmp_path):
     assert corosync.parse_members(COROSYNC) == {1: "rs-01", 2: "10.71.1.12"}
     assert corosync.parse_members("nodelist {\n node {\n  name: x\n }\n}\n") == {}
     (tmp_path / "corosync.conf").write_text(COROSYNC)
@@ -117,7 +117,7 @@ def test_corosync_s_members_have_the_names_of_its_configuration(tmp_path):
     assert told == [{"quorate": True, "members": ["rs-01", "3"], "ring": 7}]
 
 
-def test_each_stack_has_its_watch():
+def test_each_stack_has_a_watcher():
     config = {"self": "a", "nodes": ["a"], "instances": []}
     assert isinstance(heartbeat.watch(config, print), HeartbeatWatch)
     assert isinstance(keepalived.watch(config, print), KeepalivedWatch)

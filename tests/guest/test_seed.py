@@ -1,4 +1,4 @@
-"""The seed: what is on a node's second disk."""
+"""The seed: the contents of a node's second disk."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.checks import assert_shell
 
 
 def unpacked(path, inner=False) -> dict[str, tuple[str, int]]:
-    """What each boot unpacks; or only the first (``inner``)."""
+    """Return the files that every boot unpacks, or with ``inner`` those of the first boot only."""
     with tarfile.open(path) as tar:
         if inner:
             return unpacked_of(tar.extractfile("etc/fenceline/first.tar").read())
@@ -49,7 +49,7 @@ def test_files_scripts_and_units(tmp_path):
     assert "ExecStart=/bin/sh -x /etc/fenceline/late.sh" in found["etc/systemd/system/fenceline-late.service"][0]
 
 
-def test_only_the_first_boot_writes_what_is_not_our_own(tmp_path):
+def test_only_the_first_boot_writes_files_other_than_fencelines(tmp_path):
     root = tmp_path / "root"
     (root / "etc").mkdir(parents=True)
     seed = Seed()
@@ -70,13 +70,13 @@ def test_only_the_first_boot_writes_what_is_not_our_own(tmp_path):
     assert set(boot().values()) == {"as seeded"}
 
 
-def test_what_is_not_there_is_not_waited_for(tmp_path):
+def test_no_late_unit_is_started_without_late_commands(tmp_path):
     seed = Seed()
     seed.write(tmp_path / "seed")
     assert "fenceline-late.service" not in unpacked(tmp_path / "seed")["etc/fenceline/units"][0]
 
 
-def test_the_same_seed_is_written_twice_alike(tmp_path):
+def test_a_seed_is_reproducible(tmp_path):
     seed = Seed()
     seed.add("/b", "2")
     seed.add("/a", "1")
@@ -96,7 +96,8 @@ def test_what_every_node_gets(keys):
     assert seed.files["/etc/hostname"][0] == "rs-02\n"
     assert seed.files["/root/.ssh/authorized_keys"] == (keys[0].public + "\n", 0o600)
     assert seed.files["/etc/ssh/ssh_host_ed25519_key"] == (keys[1].private, 0o600)
-    assert keys[0].private not in "".join(text for text, _ in seed.files.values())  # ours stays with us
+    # the harness's private key stays on the host
+    assert keys[0].private not in "".join(text for text, _ in seed.files.values())
     hosts = dict(reversed(line.split()) for line in seed.files["/etc/hosts"][0].splitlines())
     assert hosts == {"localhost": "127.0.0.1", "rs-01": "10.71.1.11", "rs-02": "10.71.1.12", "san-01": "10.71.4.41"}
     assert seed.units == ["ssh.service", "fenceline-agent.service"]
@@ -123,7 +124,7 @@ def test_what_the_agent_watches(keys, node, wanted):
     assert {key: settings[key] for key in wanted} == wanted
 
 
-def test_a_line_of_rc_local_that_fails_is_told(monkeypatch, tmp_path):
+def test_a_failing_line_of_rc_local_is_reported(monkeypatch, tmp_path):
     failed = tmp_path / "failed"
     monkeypatch.setattr(base, "_RC_LOCAL_HEADER", base._RC_LOCAL_HEADER.replace(base._RC_FAILED, str(failed)))
     seed = Seed()
@@ -138,7 +139,7 @@ def test_a_line_of_rc_local_that_fails_is_told(monkeypatch, tmp_path):
                                                "grep x /no-such-file: exit status 2"]
 
 
-def test_a_journal_outlives_reboots_where_that_is_asked(keys):
+def test_a_persistent_journal_survives_reboots(keys):
     topology = load_topology("web-iscsi")
     said = "/etc/systemd/journald.conf.d/persistent.conf"
     assert said not in base_seed(topology, "rs-01", *keys).files
@@ -146,7 +147,7 @@ def test_a_journal_outlives_reboots_where_that_is_asked(keys):
     assert "Storage=persistent" in seed.files[said][0] and seed.units[-1] == "systemd-journal-flush.service"
 
 
-def test_a_private_key_is_nobody_elses(keys, tmp_path):
+def test_a_private_key_is_readable_only_by_its_owner(keys, tmp_path):
     path = tmp_path / "id"
     write_private_key(keys[0], path)
     assert path.stat().st_mode & 0o777 == 0o600
@@ -154,5 +155,5 @@ def test_a_private_key_is_nobody_elses(keys, tmp_path):
     assert public.split()[:2] == keys[0].public.split()[:2]
 
 
-def test_a_key_is_its_secrets():
+def test_a_key_depends_only_on_its_secret():
     assert make_key(b"a" * 32) == make_key(b"a" * 32) != make_key(b"b" * 32)

@@ -1,4 +1,4 @@
-"""Commands over SSH, against a server of paramiko's on the loopback address."""
+"""Commands over SSH, against a paramiko server on the loopback address."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.clocks import PATIENCE
 
 
 class Guest(paramiko.ServerInterface):
-    """Knows a few commands; ``drop`` ends the connection, ``hang`` never ends."""
+    """A fake guest with a few commands. ``drop`` closes the connection, and ``hang`` never ends."""
 
     def __init__(self, server: Server) -> None:
         self.server = server
@@ -86,12 +86,12 @@ class Server:
                     transport.start_server(threading.Event(), Guest(self))
 
     def reboot(self):
-        """Every connection is lost."""
+        """Close every connection."""
         for transport in self.transports:
             transport.close()
 
     def close(self):
-        # shutdown, too: it is what makes accept() return
+        # shutdown is what makes accept() return
         with contextlib.suppress(OSError):
             self.socket.shutdown(socket.SHUT_RDWR)
         self.socket.close()
@@ -104,7 +104,7 @@ def keys():
 
 
 def _answer_then_run(channel, message, answer=paramiko.Channel._handle_request):
-    """A command begins when its request has been answered: one that ended before would end the channel too early."""
+    """Start a command only after its request was answered, or a quick command would close the channel too early."""
     answer(channel, message)
     if pending := channel.__dict__.pop("pending", None):
         pending.start()
@@ -131,12 +131,12 @@ def make(server, keys):
         session.close()
 
 
-def test_an_answer(make):
+def test_a_successful_command(make):
     result = make().run("true")
     assert result.ok and result.status == 0 and result.command == "true" and result.seconds > 0
 
 
-def test_words_are_quoted(make, server):
+def test_arguments_are_quoted(make, server):
     make().run(["echo", "a b", "$(reboot)", "it's"])
     assert server.commands == ["echo 'a b' '$(reboot)' 'it'\"'\"'s'"]
 
@@ -145,17 +145,17 @@ def test_input_and_output(make):
     assert make().run("cat", text="ein Wort: Grüße\n" * 5000).out == "ein Wort: Grüße\n" * 5000
 
 
-def test_much_on_both_streams(make):
+def test_large_output_on_both_streams(make):
     result = make().run("much")
     assert (len(result.out), len(result.err)) == (1_000_000, 200_000)
 
 
-def test_output_that_is_no_text(make):
+def test_binary_output(make):
     assert make().run("garbage").out == "\ufffd\ufffd"
 
 
 class LastMoment:
-    """A channel whose output and end come together, between two looks at it: ``stderr``, on that stream."""
+    """A channel whose output and end both arrive between two polls. With ``stderr``, the output is on that stream."""
 
     def __init__(self, stderr: bool) -> None:
         self.has, self.stderr = 0, stderr
@@ -181,8 +181,8 @@ class LastMoment:
 
 
 @pytest.mark.parametrize("stderr", [False, True])
-def test_what_comes_together_with_the_end_is_not_lost(stderr):
-    """Seen as a result "" with status 0."""
+def test_output_that_arrives_with_the_end_is_not_lost(stderr):
+    """Regression: the result was "" with status 0."""
     got = Session._collect(LastMoment(stderr), time.monotonic() + PATIENCE, "true", HOST_CLOCK)
     assert got == (("", "all of it") if stderr else ("all of it", ""))
 
@@ -213,7 +213,7 @@ def test_a_connection_that_is_lost(make):
     assert session.run("true").ok
 
 
-def test_a_guest_that_was_rebooted_is_connected_to_again(make, server):
+def test_it_reconnects_after_a_reboot(make, server):
     session = make()
     session.run("true")
     server.reboot()
@@ -237,18 +237,18 @@ def test_a_guest_of_another_run_is_refused(make, server):
     assert server.commands == []
 
 
-def test_a_guest_that_does_not_know_us(make):
+def test_a_guest_that_rejects_the_key(make):
     with pytest.raises(MachineError, match="rs-01: no SSH: .*Authentication"):
         make(key=make_key(b"d" * 32)).run("true")
 
 
-def test_a_guest_that_is_not_there(make, server):
+def test_an_unreachable_guest(make, server):
     server.close()
     with pytest.raises(MachineError, match="rs-01: no SSH: .*refused"):
         make().run("true", timeout_s=PATIENCE)
 
 
-def test_a_port_at_which_nobody_speaks_ssh(keys):
+def test_a_port_without_an_ssh_server(keys):
     with socket.create_server(("127.0.0.1", 0)) as mute:
         session = Session("rs-01", lambda within: socket.create_connection(mute.getsockname(), within), *keys)
         with pytest.raises((MachineError, Timeout)):
@@ -256,7 +256,7 @@ def test_a_port_at_which_nobody_speaks_ssh(keys):
 
 
 def test_closing_does_not_wait_for_a_connect(keys, server):
-    """A fencing device answered 9.7 s after it had cut the power, as somebody tried to reach the victim meanwhile."""
+    """Regression: a BMC replied 9.7 s after cutting the power, because another thread was connecting to the victim."""
     trying, go_on = threading.Event(), threading.Event()
 
     def connect(within):
@@ -276,7 +276,7 @@ def test_closing_does_not_wait_for_a_connect(keys, server):
     finally:
         go_on.set()
         thread.join(PATIENCE)
-    # what was being connected when the session was closed may lead to a machine that is off by now: it is dropped
+    # A connection begun before the close may lead to a machine that is now off, so it is dropped.
     assert results[0].ok
     dropped, used = server.transports
     dropped.join(PATIENCE)  # ends when its server sees that the connection is closed
@@ -284,7 +284,7 @@ def test_closing_does_not_wait_for_a_connect(keys, server):
     session.close()
 
 
-def test_who_waits_for_anothers_connect_waits_no_longer_than_he_may(keys):
+def test_waiting_for_another_threads_connect_respects_the_timeout(keys):
     trying, go_on = threading.Event(), threading.Event()
 
     def connect(within):
@@ -315,7 +315,7 @@ def test_waiting_for_a_guest(keys, server):
     session.close()
 
 
-def test_waiting_in_vain(make, server):
+def test_waiting_times_out(make, server):
     server.close()
     with pytest.raises(Timeout, match=r"rs-01 did not answer on SSH within 0.3 s \(rs-01: no SSH: .*refused"):
         make().wait(0.3)

@@ -1,4 +1,4 @@
-"""An ordinary user's program goes on as root of a user namespace: really, as somebody who is not root."""
+"""Rootless mode, tested as a user without root's privileges."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from fenceline.core.errors import HostError
 from fenceline.host import rootless
 
-#: Root without any rights of root's: its files are his, and that is all.
+#: Root without capabilities: it still owns its files, and has no other privileges.
 ORDINARY = [] if os.geteuid() else ["unshare", "--user", "--map-user=1000", "--map-group=1000"]
 _FABRIC = """
 set -e
@@ -35,7 +35,7 @@ def as_user(*words: str, **more: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.fixture(scope="module")
 def allowed():
-    """Skips where the host does not let somebody who is not root do it, and says what is lacking."""
+    """Skip, with the reason, if the host does not support rootless mode."""
     lacking = [name for name in ("unshare", "ip", "nft") if shutil.which(name) is None]
     if not lacking:
         tried = as_user(*rootless.in_user_namespace(["sh", "-c", "ip netns add x && ip -n x tuntap add dev t0 mode tap"]))
@@ -44,12 +44,12 @@ def allowed():
         pytest.skip(f"this host lets no ordinary user make a fabric: {'; '.join(lacking)}")
 
 
-def test_an_ordinary_user_makes_what_a_fabric_is_made_of(allowed):
+def test_an_ordinary_user_can_create_the_parts_of_a_fabric(allowed):
     done = as_user(*rootless.in_user_namespace(["sh", "-c", _FABRIC]))
     assert done.stdout.split() == ["0", "1", "x"], done.stderr
 
 
-def test_the_host_sees_nothing_of_it(allowed):
+def test_the_host_sees_none_of_the_changes(allowed):
     def mounts() -> str:
         with open("/proc/self/mounts") as text:
             return text.read()
@@ -58,13 +58,13 @@ def test_the_host_sees_nothing_of_it(allowed):
     assert mounts() == before and not os.path.exists("/run/netns/x")
 
 
-def test_what_is_in_run_stays_there(allowed):
+def test_the_contents_of_run_stay_visible(allowed):
     there = {name for name in os.listdir("/run") if name != "netns" and not name.startswith(".")}
     done = as_user(*rootless.in_user_namespace(["ls", "/run"]))
     assert there - set(done.stdout.split()) == set() and "netns" in done.stdout.split()
 
 
-def test_a_command_finds_its_way_in_from_outside(allowed):
+def test_the_enter_script_works_from_outside(allowed):
     with subprocess.Popen([*ORDINARY, *rootless.in_user_namespace(["sh", "-c", "ip netns add y; echo in; exec sleep 30"])],
                           stdout=subprocess.PIPE, text=True, cwd="/") as holder:
         try:
@@ -77,13 +77,13 @@ def test_a_command_finds_its_way_in_from_outside(allowed):
             holder.kill()
 
 
-def test_root_goes_on_as_it_is(monkeypatch):
+def test_root_is_not_reexecuted(monkeypatch):
     monkeypatch.setattr(rootless, "is_root", lambda: True)
     monkeypatch.setattr(rootless.os, "execvpe", lambda *words: pytest.fail("became something else"))
     rootless.reexec_if_unprivileged(["anything"])
 
 
-def test_what_is_lacking_is_one_clear_message(monkeypatch):
+def test_all_obstacles_are_in_one_message(monkeypatch):
     monkeypatch.setattr(rootless, "is_root", lambda: False)
     monkeypatch.setattr(rootless, "obstacles", lambda: ["no tun (chmod 666 /dev/net/tun)"])
     with pytest.raises(HostError, match="run as root .*chmod 666 /dev/net/tun") as raised:
@@ -91,7 +91,7 @@ def test_what_is_lacking_is_one_clear_message(monkeypatch):
     assert "\n" not in str(raised.value)
 
 
-def test_an_ordinary_user_becomes_it_with_his_own_words(monkeypatch):
+def test_an_ordinary_user_is_reexecuted_with_the_same_arguments(monkeypatch):
     became = []
     monkeypatch.setattr(rootless, "is_root", lambda: False)
     monkeypatch.setattr(rootless, "obstacles", list)
@@ -102,12 +102,12 @@ def test_an_ordinary_user_becomes_it_with_his_own_words(monkeypatch):
     assert told["A"] == "b" and told[rootless.INSIDE_VARIABLE] == "1"
 
 
-def test_a_kernel_that_refuses_is_told(allowed, monkeypatch):
+def test_a_kernel_that_refuses_is_reported(allowed, monkeypatch):
     assert rootless.obstacles() == []
     monkeypatch.setattr(rootless.subprocess, "run", lambda *_, **__: subprocess.CompletedProcess([], 1))
     assert "the kernel refuses" in rootless.obstacles()[0]
 
 
-def test_root_of_a_container_has_less_to_say():
+def test_root_of_a_container_lacks_capabilities():
     assert rootless.is_root() is (os.geteuid() == 0 and not rootless.missing_capabilities(rootless.capabilities()))
     assert rootless.missing_capabilities(1 << 12 | 1 << 5) == ["CAP_SYS_ADMIN"]

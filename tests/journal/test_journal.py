@@ -1,4 +1,4 @@
-"""The journal: on disk before it is done; its lock tells the living from the dead."""
+"""The undo journal: entries are on disk before their step, and the lock distinguishes live runs from dead ones."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def kinds(path):
     return [entry.kind for entry in open_entries(path)]
 
 
-def test_what_is_begun_is_on_disk_at_once_newest_first(journal, path):
+def test_open_entries_are_on_disk_at_once_newest_first(journal, path):
     first = journal.begin("folder", path="/x")
     second = journal.begin("netns", name="fl-1", extra=[1, None])
     assert first != second
@@ -42,7 +42,7 @@ def test_what_is_begun_is_on_disk_at_once_newest_first(journal, path):
     assert path.stat().st_mode & 0o077 == 0
 
 
-def test_what_is_done_is_gone(journal, path):
+def test_a_done_entry_is_not_open(journal, path):
     first, second = journal.begin("a"), journal.begin("b")
     journal.done(first)
     assert kinds(path) == ["b"]
@@ -56,7 +56,7 @@ def test_it_is_flushed_before_begin_returns(journal, monkeypatch):
     write, sync = os.write, os.fdatasync
 
     def written(fd, raw):
-        if fd == journal._fd:  # not by another test's thread
+        if fd == journal._fd:  # ignore other tests' threads
             order.append("write")
         return write(fd, raw)
     monkeypatch.setattr(module.os, "write", written)
@@ -65,7 +65,7 @@ def test_it_is_flushed_before_begin_returns(journal, monkeypatch):
     assert order == ["write", "sync"]
 
 
-def test_a_line_cut_short_never_happened(journal, path):
+def test_a_truncated_line_is_ignored(journal, path):
     journal.begin("a")
     journal.begin("b", text="ü" * 50)
     whole = path.read_bytes()
@@ -73,11 +73,11 @@ def test_a_line_cut_short_never_happened(journal, path):
     for end in range(begin, len(whole) - 1):
         path.write_bytes(whole[:end])
         assert kinds(path) == ["a"], whole[begin:end]
-    path.write_bytes(whole[:-1])  # the line is whole, only its end is not
+    path.write_bytes(whole[:-1])  # only the newline is missing
     assert kinds(path) == ["b", "a"]
 
 
-def test_noise_is_passed_over(journal, path):
+def test_garbage_is_skipped(journal, path):
     journal.begin("a")
     with path.open("ab") as file:
         file.write(b"\x00\xff\n\n{}x\n")
@@ -85,8 +85,8 @@ def test_noise_is_passed_over(journal, path):
     assert kinds(path) == ["b", "a"]
 
 
-def test_a_disk_that_is_full_is_an_error_and_what_comes_later_is_not_lost():
-    """In a process of its own, whose files may not grow beyond 150 bytes."""
+def test_a_full_disk_is_an_error_and_later_entries_are_not_lost():
+    """This runs in a separate process whose files are limited to 150 bytes."""
     code = """
 import resource, sys, pathlib, tempfile
 from fenceline.core.errors import HostError
@@ -131,7 +131,7 @@ def test_its_lock_lives_as_long_as_its_owner(path):
     journal.begin("a")
     assert is_locked(path)
     journal.close(remove=False)
-    journal.close(remove=True)  # closed is closed
+    journal.close(remove=True)  # a second close does nothing
     assert path.exists() and not is_locked(path)
 
 
@@ -158,8 +158,8 @@ def test_children_of_the_owner_do_not_keep_the_lock(path):
     assert not locked
 
 
-def test_two_owners_are_one_too_many(journal, path):
-    with pytest.raises(HostError, match="can't keep the journal"):
+def test_a_second_owner_is_refused(journal, path):
+    with pytest.raises(HostError, match="can't open the journal"):
         Journal(path)
     journal.begin("a")
     assert kinds(path) == ["a"]
@@ -173,12 +173,12 @@ def test_close_removes_it(path):
 
 def test_a_folder_that_can_not_be_made(tmp_path):
     (tmp_path / "file").touch()
-    with pytest.raises(HostError, match="can't keep the journal.*set FENCELINE_STATE"):
+    with pytest.raises(HostError, match="can't open the journal.*set FENCELINE_STATE"):
         Journal(tmp_path / "file" / "x.jsonl")
 
 
 def test_a_reaper_that_comes_between_opening_and_locking(path, monkeypatch):
-    """It takes the file that was just made for a dead run's, and removes it: ours must be the one that is there."""
+    """The reaper mistakes the new file for a dead run's and removes it. The journal must end up on disk anyway."""
     real, calls = fcntl.flock, []
 
     def flock(fd, how):
@@ -195,7 +195,7 @@ def test_a_reaper_that_comes_between_opening_and_locking(path, monkeypatch):
     journal.close(remove=True)
 
 
-def test_a_reaper_that_looks_at_the_very_moment(path):
+def test_a_reaper_that_briefly_holds_the_lock(path):
     path.parent.mkdir(parents=True)
     with path.open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
@@ -218,7 +218,7 @@ def test_threads_do_not_share_lines_or_numbers(journal, path):
 @pytest.mark.parametrize(("variables", "wanted"), [
     ({"FENCELINE_STATE": "/a", "XDG_STATE_HOME": "/b"}, "/a"), ({"XDG_STATE_HOME": "/b"}, "/b/fenceline"),
     ({"HOME": "/h"}, "/h/.local/state/fenceline")])
-def test_where_journals_are(monkeypatch, variables, wanted):
+def test_the_state_folder(monkeypatch, variables, wanted):
     for name in ("FENCELINE_STATE", "XDG_STATE_HOME"):
         monkeypatch.delenv(name, raising=False)
     for name, value in variables.items():

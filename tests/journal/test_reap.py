@@ -1,4 +1,4 @@
-"""The reaper: it removes what the dead left and nothing else, from their journals alone."""
+"""The reaper removes the leftovers of dead runs and nothing else, using only their journals."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def folder(tmp_path):
 
 
 def dead_journal(folder, *entries, name="a.jsonl"):
-    """A journal whose run is dead. (What another thread of ours starts just then has its lock until it is exec'd.)"""
+    """Create the journal of a dead run. A child that another thread forks just then holds its lock until it execs."""
     journal = Journal(folder / name)
     for kind, undo in entries:
         journal.begin(kind, **undo)
@@ -94,7 +94,7 @@ def test_a_living_run_is_left_alone(folder, tmp_path, child):
     assert not mine.exists() and child.wait(PATIENCE) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
 
 
-def test_a_journal_of_which_all_is_undone_is_removed(folder):
+def test_a_fully_undone_journal_is_removed(folder):
     path = dead_journal(folder)
     assert reap_journal(path) == module.ReapResult(path, False)
     assert not path.exists()
@@ -117,7 +117,7 @@ def test_what_was_done_is_not_undone_again(folder, monkeypatch):
     assert order == [2, 0]
 
 
-def test_twice_is_harmless(folder, tmp_path, child):
+def test_reaping_twice_is_harmless(folder, tmp_path, child):
     mine = run_folder(tmp_path)
     path = dead_journal(folder, ("folder", {"path": str(mine)}), ("fault", {"name": "hang", "parameters": {}}), (
         "process", {"pid": child.pid, "start_time": process.start_time(child.pid), "group": True}))
@@ -129,16 +129,16 @@ def test_twice_is_harmless(folder, tmp_path, child):
     assert found.problems == () and found.undone == ("fault hang (with its machines)",) and not path.exists()
 
 
-def test_one_that_was_faster(folder):
+def test_another_reaper_was_faster(folder):
     assert reap_journal(folder / "gone.jsonl") == module.ReapResult(folder / "gone.jsonl", False)
 
 
-# -- what it refuses -----------------------------------------------------------------------------------------------
+# Refusals
 
 
 @pytest.mark.parametrize("name", ["", "fl-", "fl-0123abc", "fl-0123ABCD", "fl-0123abcde", "eth0", "../fl-0123abcd",
                                   "fl-0123abcd\n", "-all"])
-def test_a_namespace_that_is_no_runs(folder, monkeypatch, name):
+def test_a_namespace_that_is_not_of_a_run_is_refused(folder, monkeypatch, name):
     monkeypatch.setattr(module, "remove_namespace", lambda name: pytest.fail(f"removed {name!r}"))
     monkeypatch.setattr(module, "namespace_pids", lambda name: pytest.fail(f"looked into {name!r}"))
     path = dead_journal(folder, ("netns", {"name": name}))
@@ -147,7 +147,7 @@ def test_a_namespace_that_is_no_runs(folder, monkeypatch, name):
 
 
 @pytest.mark.parametrize("place", ["", "other", "fl-xyz", "fl-0123abcd/../other", "xfl-0123abcd"])
-def test_a_folder_that_is_no_runs(folder, tmp_path, place):
+def test_a_folder_that_is_not_of_a_run_is_refused(folder, tmp_path, place):
     (tmp_path / "other").mkdir()
     (tmp_path / "fl-0123abcd").mkdir()
     victim = tmp_path / place
@@ -169,16 +169,16 @@ def test_a_link_is_not_followed(folder, tmp_path):
 
 
 @pytest.mark.parametrize("entry", [("wormhole", {"x": 1}), ("process", {}), ("netns", {})])
-def test_what_it_does_not_know_is_a_problem_and_stays_written_down(folder, tmp_path, entry):
+def test_an_unknown_entry_is_a_problem_and_stays_in_the_journal(folder, tmp_path, entry):
     mine = run_folder(tmp_path)
     path = dead_journal(folder, ("folder", {"path": str(mine)}), entry)
     found = reap_journal(path)
     assert len(found.problems) == 1 and found.problems[0].startswith(entry[0])
-    assert found.undone == (f"folder {mine}",) and not mine.exists()  # the rest is undone all the same
+    assert found.undone == (f"folder {mine}",) and not mine.exists()  # the other entries are still undone
     assert path.exists() and len(open_entries(path)) == 2
 
 
-def test_a_problem_in_one_journal_does_not_spare_the_next(folder, tmp_path):
+def test_a_problem_in_one_journal_does_not_stop_the_next(folder, tmp_path):
     mine = run_folder(tmp_path)
     dead_journal(folder, ("wormhole", {}), name="a.jsonl")
     dead_journal(folder, ("folder", {"path": str(mine)}), name="b.jsonl")
@@ -187,7 +187,7 @@ def test_a_problem_in_one_journal_does_not_spare_the_next(folder, tmp_path):
 
 
 @pytest.mark.parametrize("error", [HostError("busy"), PermissionError(13, "denied")])
-def test_what_can_not_be_removed_is_said(folder, monkeypatch, error):
+def test_a_failed_removal_is_reported(folder, monkeypatch, error):
     def fail(entry):
         raise error
     monkeypatch.setitem(module._UNDO, "test", fail)
@@ -196,10 +196,10 @@ def test_what_can_not_be_removed_is_said(folder, monkeypatch, error):
     assert found.problems[0].startswith("test: ") and path.exists()
 
 
-# -- processes -----------------------------------------------------------------------------------------------------
+# Processes
 
 
-def test_a_stranger_with_the_same_pid_lives(folder, child):
+def test_an_unrelated_process_with_the_same_pid_survives(folder, child):
     started = process.start_time(child.pid)
     for group in (True, False):
         path = dead_journal(folder, ("process", {"pid": child.pid, "start_time": started - 1, "group": group}))
@@ -207,7 +207,7 @@ def test_a_stranger_with_the_same_pid_lives(folder, child):
         assert child.poll() is None
 
 
-def test_a_process_alone(folder, child):
+def test_a_single_process(folder, child):
     path = dead_journal(folder, ("process", {"pid": child.pid, "start_time": process.start_time(child.pid)}))
     assert reap_journal(path).undone == (f"process {child.pid}",)
     assert child.wait(PATIENCE) == -signal.SIGKILL
@@ -225,14 +225,14 @@ def test_a_group_whose_leader_has_gone(folder):
     leader.stdout.close()
 
 
-# -- killed at every step ------------------------------------------------------------------------------------------
+# Runs that are killed at every step
 
-#: What a run makes, in its order; every point is passed before and after.
+#: The steps of a run, in order. There is a kill point before and after each.
 POINTS = 40
 
 
 def _run_until_killed(folder: str, base: str, identity: str, kill_at: int, with_netns: bool) -> None:
-    """A run in small: journal, folder, namespace, a process in it. SIGKILLs itself at point number ``kill_at``."""
+    """A miniature run: journal, folder, namespace and a process in it. It kills itself at point ``kill_at``."""
     count = 0
 
     def point() -> None:
@@ -277,7 +277,7 @@ def _run_until_killed(folder: str, base: str, identity: str, kill_at: int, with_
     child = popen(command, start_new_session=True)
     point()
     if with_netns:
-        # as a driver does it: the pid is known only when the process runs
+        # As in a driver, the pid is known only once the process runs.
         journal.begin("process", pid=child.pid, start_time=process.start_time(child.pid), group=True)
     point()
     journal.begin("fault", name="hang", parameters={})
@@ -295,12 +295,12 @@ def processes_in(identity: str) -> list[int]:
 
 
 def sleep_of(identity: str) -> list[str]:
-    """A command that no other run has."""
+    """Return a command line that is unique to this run."""
     return ["sleep", str(10**6 + int(identity, 16))]
 
 
 def sleepers_of(identity: str) -> list[int]:
-    """The living processes with that command, wherever they are; also one that is still entering its namespace."""
+    """Return the live processes with that command line, in any namespace or while still entering one."""
     wanted, found = "\0".join(sleep_of(identity)).encode() + b"\0", []
     for entry in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError):
@@ -337,17 +337,17 @@ def test_killed_at_every_step_nothing_is_left(folder, tmp_path):
             for pid in sleepers_of(identity):
                 os.kill(pid, signal.SIGKILL)
             subprocess.run(["ip", "netns", "del", f"fl-{identity}"], capture_output=True, check=False)
-    assert survived > POINTS // 2  # most of them had left something: the test is about something
-    assert all(made)  # the last one had made everything
+    assert survived > POINTS // 2  # most runs left something, so the test is meaningful
+    assert all(made)  # the last run created everything
 
 
 def test_killed_without_a_namespace_its_folder_is_still_removed(folder, tmp_path):
-    """What needs no root."""
+    """This part needs no root."""
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(["tests.journal.test_reap"])
     for kill_at in range(1, 8):
         identity = secrets.token_hex(4)
-        # up to the process: outside of a namespace nobody could find it
+        # Stop before the process: without a namespace the reaper could not find it.
         child = context.Process(target=_run_until_killed, args=(str(folder), str(tmp_path), identity, kill_at, False))
         child.start()
         child.join(PATIENCE)
@@ -357,8 +357,8 @@ def test_killed_without_a_namespace_its_folder_is_still_removed(folder, tmp_path
 
 
 @needs_netns
-def test_a_process_in_the_namespace_is_found_without_being_written_down(folder):
-    """Killed between starting a machine and writing down its pid."""
+def test_a_process_in_the_namespace_is_found_without_a_journal_entry(folder):
+    """The run is killed between starting a machine and recording its pid."""
     identity = secrets.token_hex(4)
     subprocess.run(["ip", "netns", "add", f"fl-{identity}"], check=True)
     inside = sleeper_in(identity)
@@ -377,7 +377,7 @@ def test_a_process_in_the_namespace_is_found_without_being_written_down(folder):
 
 
 def sleeper_in(identity):
-    """Returns when the process has entered the namespace."""
+    """Start a process, and wait until it has entered the namespace."""
     made = subprocess.Popen(["ip", "netns", "exec", f"fl-{identity}", "sleep", "1000"], start_new_session=True)
     eventually(lambda: made.pid in processes_in(identity), "it to enter its namespace")
     return made

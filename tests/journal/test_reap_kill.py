@@ -1,7 +1,7 @@
-"""A run is killed with SIGKILL at every step of its journal, and at random moments; then ``reap``, then: what is left?
+"""Kills a run at every step of its journal and at random moments, reaps it, and checks that nothing is left.
 
-The runs are cheap fakes, but of the real things: the real journal, the real fabric, real processes in groups, real
-folders. ``benchmarks/reap_kill.py`` does the same with whole clusters.
+The runs are miniatures, but use the real journal, fabric, process groups and folders. ``benchmarks/reap_kill.py`` does
+the same with whole clusters.
 """
 
 from __future__ import annotations
@@ -51,8 +51,8 @@ class KillingJournal(Journal):
             os.kill(os.getpid(), signal.SIGKILL)
 
 
-def life(journal: Journal, identity: str, with_fabric: bool) -> None:
-    """What a cluster does with its journal from beginning to end, in the order in which ``Cluster`` does it."""
+def miniature_run(journal: Journal, identity: str, with_fabric: bool) -> None:
+    """Use the journal from start to end, in the same order as ``Cluster``."""
     folder = Path(tempfile.gettempdir()) / f"fl-{identity}"
     folder_entry = journal.begin("folder", path=str(folder))
     folder.mkdir()
@@ -63,8 +63,9 @@ def life(journal: Journal, identity: str, with_fabric: bool) -> None:
         fabric.create()
     machines = []
     for _ in range(3):
-        # a machine is a group of processes, one of which forks; its pid is written down only once it runs. In the
-        # fabric the reaper finds one that is not in the journal; outside it waits for a word that a dead run never says
+        # A machine is a process group with one member that forks, and its pid is recorded only once it runs. In the
+        # fabric the reaper finds an unrecorded machine. Outside it, the machine waits for a go-ahead that a dead run
+        # never sends.
         command = ["sh", "-c", "read go || exit 0; sleep 600 & exec sleep 600"]
         started = subprocess.Popen(fabric.command(command) if fabric else command, start_new_session=True, cwd=folder,
                                    stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
@@ -93,8 +94,7 @@ def life(journal: Journal, identity: str, with_fabric: bool) -> None:
 
 
 class Moments:
-    """Random moments of a life, whose length (s) is as the last ones tell: a host is not always as fast. Two thirds
-    of them come before its end."""
+    """Random moments within a run, whose length is estimated from the latest runs. Two thirds fall before its end."""
 
     def __init__(self, length: float) -> None:
         self._length, self._chance = length, random.Random(20260214)
@@ -109,11 +109,11 @@ class Moments:
 
 def killed(make: Callable[[Path], Journal], state: Path, identity: str, with_fabric: bool,
            after: float | None = None) -> bool:
-    """Lives in a forked process that is killed, by itself or ``after`` seconds; returns whether it was."""
+    """Do a run in a forked process that kills itself or is killed ``after`` seconds. Return whether it was killed."""
     pid = os.fork()
     if pid == 0:
         try:
-            life(make(state / f"{identity}.jsonl"), identity, with_fabric)
+            miniature_run(make(state / f"{identity}.jsonl"), identity, with_fabric)
         finally:
             os._exit(7 if (state / f"{identity}.jsonl").exists() else 0)
     if after is not None:
@@ -124,8 +124,8 @@ def killed(make: Callable[[Path], Journal], state: Path, identity: str, with_fab
     return os.WIFSIGNALED(status)
 
 
-def residue(identity: str) -> list[str]:
-    """What is left of the run ``identity``."""
+def leftovers(identity: str) -> list[str]:
+    """Return the leftovers of the run ``identity``."""
     name = f"fl-{identity}"
     left = [str(path) for path in (Path("/var/run/netns") / name, Path(tempfile.gettempdir()) / name) if path.exists()]
     if name in Path("/proc/self/mountinfo").read_text():
@@ -143,7 +143,7 @@ def residue(identity: str) -> list[str]:
 
 def reaped_clean(state: Path, identity: str) -> None:
     deadline = time.monotonic() + PATIENCE
-    # a process that the run was forking when it died holds the journal's lock for a moment more: not dead yet
+    # A child that the run was forking when it died briefly holds the journal's lock, so the run still looks alive.
     while True:
         done = reap(state)
         if not any(one.alive for one in done) or time.monotonic() > deadline:
@@ -152,13 +152,13 @@ def reaped_clean(state: Path, identity: str) -> None:
     assert not [problem for one in done for problem in one.problems]
     reap(state)  # safe to run twice
     assert not list(state.iterdir())
-    while (left := residue(identity)) and time.monotonic() < deadline:
-        time.sleep(0.01)  # one that was being forked when its run died is about to see that it is alone
+    while (left := leftovers(identity)) and time.monotonic() < deadline:
+        time.sleep(0.01)  # a child that was forked as its run died is about to notice that
     assert left == []
 
 
 def steps(with_fabric: bool) -> int:
-    """How many lines ``life`` writes: two for each entry."""
+    """Return how many lines ``miniature_run`` writes: two for each entry."""
     return 2 * (1 + with_fabric + 3 + 1)
 
 
@@ -170,9 +170,9 @@ def test_killed_at_every_step_of_the_journal(tmp_path, how):
         reaped_clean(tmp_path, identity)
 
 
-def test_it_writes_as_many_lines_as_we_think(tmp_path):
+def test_the_run_writes_the_expected_number_of_lines(tmp_path):
     assert not killed(lambda path: KillingJournal(path, steps(True) + 1, "before"), tmp_path, "0badc0de", True)
-    assert residue("0badc0de") == [] and not list(tmp_path.iterdir())
+    assert leftovers("0badc0de") == [] and not list(tmp_path.iterdir())
 
 
 def test_a_namespace_that_is_made_after_its_run_was_killed(tmp_path, monkeypatch):
@@ -188,7 +188,7 @@ def test_a_namespace_that_is_made_after_its_run_was_killed(tmp_path, monkeypatch
     pid = os.fork()
     if pid == 0:
         try:
-            life(Journal(state / f"{identity}.jsonl"), identity, True)
+            miniature_run(Journal(state / f"{identity}.jsonl"), identity, True)
         finally:
             os._exit(7)
     eventually(begun.exists)
@@ -196,7 +196,7 @@ def test_a_namespace_that_is_made_after_its_run_was_killed(tmp_path, monkeypatch
     os.waitpid(pid, 0)
     reaped_clean(state, identity)
     eventually(over.exists)
-    assert residue(identity) == []
+    assert leftovers(identity) == []
 
 
 def test_killed_at_random_moments_with_a_fabric(tmp_path):

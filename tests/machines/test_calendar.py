@@ -1,4 +1,4 @@
-"""The calendar of a virtual world, with kernels that are threads of the test and speak the time-travel protocol."""
+"""The simulation's calendar, with fake kernels: threads that speak the time-travel protocol."""
 
 from __future__ import annotations
 
@@ -36,8 +36,10 @@ FOREVER = 2**63 - 1
 
 
 class Kernel(threading.Thread):
-    """Runs at each of ``wishes`` (ns), then sleeps for ever; ``slow`` real seconds a turn, as on a loaded host, or
-    until that event is set."""
+    """A fake kernel that runs at each of ``wishes`` (ns) and then sleeps forever.
+
+    ``slow`` delays each turn by that many real seconds, as on a loaded host, or until that event is set.
+    """
 
     def __init__(self, path, number, wishes, slow=0.0, last=WAIT, first=()):
         super().__init__(daemon=True)
@@ -85,7 +87,7 @@ def world(tmp_path):
 
 
 def passes(monkeypatch, most=float("inf")):
-    """To the calendar 50 ms of the host's time pass from look to look, ``most`` so many seconds in all."""
+    """Make each reading of the host's clock advance by 50 ms, up to ``most`` seconds in total."""
     looks = count(1)
     monkeypatch.setattr(subject, "time", SimpleNamespace(monotonic=lambda: min(next(looks) * 0.05, most)))
 
@@ -97,7 +99,7 @@ def begin(world, number, wishes=(), **more):
 
 
 def with_device(world, number, wishes, kicked):
-    """A machine that has ``kicked`` called with its number in each of its turns, as a device's is."""
+    """Start a machine that calls ``kicked`` with its number in each turn, as a device would be called."""
     ours, its = socket.socketpair()
 
     class Kicking(Kernel):
@@ -120,7 +122,7 @@ def with_device(world, number, wishes, kicked):
     return world.start(number, f"node-{number}")
 
 
-def test_jobs_come_at_their_time_and_in_the_order_of_their_asking(world):
+def test_jobs_run_at_their_time_in_scheduling_order(world):
     seen = []
     world.at(20, lambda: seen.append(("late", world.now)))
     world.at(10, lambda: seen.append(("first", world.now)))
@@ -130,7 +132,7 @@ def test_jobs_come_at_their_time_and_in_the_order_of_their_asking(world):
     assert world.now == 100 and not world.step()
 
 
-def test_what_is_past_is_done_now_and_time_never_goes_back(world):
+def test_a_job_in_the_past_runs_now_and_time_never_goes_back(world):
     world.run_until(50)
     seen = []
     world.at(10, lambda: seen.append(world.now))
@@ -138,7 +140,7 @@ def test_what_is_past_is_done_now_and_time_never_goes_back(world):
     assert seen == [50]
 
 
-def test_a_machine_runs_when_it_asked_to_and_is_told_how_far_it_may_go(world):
+def test_a_machine_runs_at_its_requested_time_and_gets_its_limit(world):
     kernel, machine = begin(world, 3, [100, 300])
     other, _ = begin(world, 4, [200])
     world.at(250, lambda: None)
@@ -148,7 +150,7 @@ def test_a_machine_runs_when_it_asked_to_and_is_told_how_far_it_may_go(world):
     assert kernel.fds == 2 and machine.runs == 2
 
 
-def test_a_machine_that_works_on_is_ahead_of_the_calendar_and_is_met_there(world):
+def test_a_busy_machine_runs_ahead_and_is_interrupted_at_its_own_time(world):
     world.stretch = 1000
     seen = []
 
@@ -163,7 +165,7 @@ def test_a_machine_that_works_on_is_ahead_of_the_calendar_and_is_met_there(world
     assert seen == [1100, 200]
 
 
-def test_a_job_asked_for_while_a_machine_runs_shortens_its_freedom(world):
+def test_a_job_scheduled_during_a_turn_lowers_the_machines_limit(world):
     def kicked(number):
         seen.append(machine.words[FREE_UNTIL_WORD])
         world.at(400, lambda: None)
@@ -175,14 +177,14 @@ def test_a_job_asked_for_while_a_machine_runs_shortens_its_freedom(world):
     assert seen == [1000, 400]
 
 
-def test_a_machine_that_joins_late_speaks_its_own_clock_in_messages(world):
+def test_a_machine_that_joins_late_uses_its_own_clock_in_messages(world):
     world.run_until(500)
     kernel, machine = begin(world, 1, first=[(GET, 0), (GET_TOD, 0), (REQUEST, 30)])
     assert [(op, value) for op, _, value in kernel.expect_reply] == [(ACK, 0), (ACK, 10**18 + 500), (ACK, 0)]
     assert machine.began == 500
 
 
-def test_a_wish_by_message_is_in_the_machine_s_own_time(world):
+def test_a_request_message_is_in_the_machines_own_time(world):
     world.run_until(500)
     _, machine = begin(world, 1)
     machine._message(REQUEST, 1, 30)
@@ -199,7 +201,7 @@ def test_a_paused_machine_does_not_run_and_catches_up_when_resumed(world):
     assert kernel.ran == [200]
 
 
-def test_a_power_cut_frees_the_place_for_the_next_boot(world):
+def test_a_power_cut_frees_the_number_for_the_next_boot(world):
     _, machine = begin(world, 1, [100])
     world.drop(machine)
     world.run_until(200)
@@ -208,7 +210,7 @@ def test_a_power_cut_frees_the_place_for_the_next_boot(world):
     assert world.machines == {1: again} and kernel.ran == [300]
 
 
-def test_a_kernel_that_ends_by_itself_is_told(world):
+def test_a_kernel_that_exits_by_itself_is_reported(world):
     told = []
     Kernel(world.path, 1, [100], last=None).start()
     world.start(1, "node-1", lambda: told.append(world.now))
@@ -217,19 +219,19 @@ def test_a_kernel_that_ends_by_itself_is_told(world):
 
 
 @pytest.mark.parametrize(("computes", "took"), [(True, "0"), (False, "2")])
-def test_a_machine_that_never_gives_back_is_named(world, monkeypatch, computes, took):
+def test_a_machine_that_never_ends_its_turn_is_named(world, monkeypatch, computes, took):
     world.turn_limit_s = 0.2
     passes(monkeypatch)
     looks = count()
     monkeypatch.setattr(subject, "cpu_seconds", lambda pids: {7: next(looks) * (9.0 if computes else 0.0)})
     begin(world, 1, [100], last=None, slow=threading.Event())
-    with pytest.raises(RunawayError, match=rf"machine node-1 did not give the right to run back within {took} s of real "
+    with pytest.raises(RunawayError, match=rf"machine node-1 did not end its turn within {took} s of real "
                                       r"time, at 0\.000000100 s of virtual time"):
         world.run_until(200)
 
 
 def test_a_machine_that_the_host_does_not_let_run_is_waited_for(world, monkeypatch):
-    """Seen: BROKEN after 60 s on a host with a load of 11, and the same run went on from there when replayed."""
+    """Regression: BROKEN after 60 s on a host with a load of 11, although a replay of the run got past that point."""
     world.turn_limit_s = 0.2
     passes(monkeypatch, 1.9)
     begin(world, 1, [100], slow=1)
@@ -238,7 +240,7 @@ def test_a_machine_that_the_host_does_not_let_run_is_waited_for(world, monkeypat
 
 
 @pytest.mark.parametrize(("grew", "told"), [(0.45, ["node-1"]), (0.3, [])])
-def test_a_computation_that_may_have_been_charged_by_the_host_s_time_is_told(world, monkeypatch, grew, told):
+def test_a_cpu_burst_that_may_have_been_charged_is_reported(world, monkeypatch, grew, told):
     taken, heard, looked = iter([{1: 0.0, 77: 1.0}, {77: 1.0 + grew}]), [], threading.Event()
     monkeypatch.setattr(subject, "cpu_seconds", lambda pids: (looked.set(), next(taken))[1])
     world.on_cpu_burst = lambda machine: heard.append(machine.name)
@@ -248,26 +250,26 @@ def test_a_computation_that_may_have_been_charged_by_the_host_s_time_is_told(wor
     assert heard == told
 
 
-def test_the_cpu_seconds_of_processes_and_of_none_that_are_gone():
+def test_cpu_seconds_skips_processes_that_have_exited():
     with subprocess.Popen(["sleep", "60"]) as other:
         assert subject.cpu_seconds([other.pid, 2**22])[other.pid] < 1
         other.kill()
     assert subject.cpu_seconds([2**22]) == {}
 
 
-def test_a_machine_that_never_calls_is_named(world):
+def test_a_machine_that_never_connects_is_named(world):
     world.turn_limit_s = 0.1
     with pytest.raises(RunawayError, match="machine silent"):
         world.start(1, "silent")
 
 
-def test_a_message_that_no_kernel_sends_is_said(world):
+def test_an_unknown_message_is_an_error(world):
     _, machine = begin(world, 1)
     with pytest.raises(subject.MachineError, match="machine node-1 sent the calendar a message .*op 77"):
         machine._message(77, 1, 0)
 
 
-def course(path, slow, wish=170):
+def trace(path, slow, wish=170):
     world = Calendar(path, turn_limit_s=PATIENCE)
     begin(world, 1, [100, wish, 300], slow=slow)
     begin(world, 2, [100, 200], slow=slow / 2)
@@ -277,10 +279,10 @@ def course(path, slow, wish=170):
     return world.steps, world.digest
 
 
-def test_the_course_is_the_same_however_slow_the_host_and_another_one_is_seen(tmp_path):
-    quick = course(tmp_path / "a", 0)
-    assert course(tmp_path / "b", 0.02) == quick
-    assert course(tmp_path / "c", 0, wish=171) != quick
+def test_the_trace_is_independent_of_host_speed_and_shows_differences(tmp_path):
+    quick = trace(tmp_path / "a", 0)
+    assert trace(tmp_path / "b", 0.02) == quick
+    assert trace(tmp_path / "c", 0, wish=171) != quick
 
 
 def test_nothing_is_left_behind(tmp_path):
@@ -291,7 +293,7 @@ def test_nothing_is_left_behind(tmp_path):
     assert struct.calcsize("<IIQ") == MESSAGE.size == 16
 
 
-# side by side
+# Machines in parallel
 
 ONE_MORE = sorted(os.sched_getaffinity(0))[-1:]
 
@@ -329,12 +331,12 @@ def test_machines_on_two_cpus_run_at_once(world):
         with_device(world, number, [100 * number], kicked)
     world.run_until(1000)
     assert cpus == {1: set(ONE_MORE), 2: os.sched_getaffinity(0)}
-    with world.cpus.of(1):
+    with world.cpus.pinned_for(1):
         assert os.sched_getaffinity(0) == cpus[1]
     assert os.sched_getaffinity(0) == cpus[2]
 
 
-def test_the_course_is_the_same_with_any_cpus_whoever_is_done_first(tmp_path):
+def test_the_trace_is_independent_of_cpus_and_finishing_order(tmp_path):
     def played(cpus, last):
         world, done, other_is_done = Calendar(tmp_path / "clock", turn_limit_s=PATIENCE), [], threading.Event()
         world.side_by_side(1000, cpus)
@@ -354,7 +356,7 @@ def test_the_course_is_the_same_with_any_cpus_whoever_is_done_first(tmp_path):
     assert played(ONE_MORE, 1) == played(ONE_MORE, 2) == alone
 
 
-def test_what_goes_wrong_on_another_cpu_is_raised_here_and_no_thread_is_left(world):
+def test_an_error_on_another_cpu_is_raised_in_the_caller_and_no_thread_is_left(world):
     def kicked(number):
         raise subject.MachineError("a ring without an end")
     world.side_by_side(1000, ONE_MORE)

@@ -1,9 +1,7 @@
-"""What all machines have in common, whoever runs them: the contract of ``machines.protocol.Machine``, on UML, on
-libvirt, in virtual time, and on the fake that the other tests lean on.
+"""The contract of ``machines.protocol.Machine``, tested on UML, libvirt, virtual time and the other tests' fake.
 
-UML's kernel is a program in its place, in virtual time too; QEMU's is a few bytes that run in real mode: what the
-contract is about, they do as well. Each says that it has booted (B) on its console, and then writes to its agent's line
-while it executes.
+A stub program replaces the UML kernel, in virtual time too, and a few bytes of real-mode code replace QEMU's. Each
+writes "B" to its console when it has booted, and then writes to its agent's line for as long as it executes.
 """
 
 from __future__ import annotations
@@ -37,7 +35,7 @@ from tests.fakes import FakeMachine, fake_image
 
 NODE, NETWORK = "rs-01", "service"
 
-#: Two processes of one group, each of which writes the time to the agent's line; it dies of its panic.
+#: Two processes in one group, each writing the time to the agent's line. A panic kills them.
 UML_KERNEL = """#!/usr/bin/python3 -S
 import os, shutil, socket, sys, threading, time
 shutil.rmtree("rs-01", ignore_errors=True)
@@ -52,8 +50,8 @@ while True:
     os.write(line, b"%d\\n" % time.monotonic_ns())
     time.sleep(0.002)
 """
-#: Likewise in virtual time: it asks the calendar for a turn every 2 ms, and writes the time of it to its first console,
-#: by vhost-user. It knows no command: it does not panic by itself.
+#: The same in virtual time: it requests a turn every 2 ms, and writes the time to its first console through vhost-user.
+#: It runs no commands, so it does not panic by itself.
 VIRTUAL_KERNEL = """#!/usr/bin/python3 -S
 import mmap, os, socket, struct, sys, time
 print("B", flush=True)
@@ -117,8 +115,7 @@ QEMU_KERNEL = bytes(0x1f1) + b"\x01" + bytes(12) + b"\x55\xaa" + QEMU_CODE.ljust
 
 
 class World:
-    """One machine, all that was told of it, and what its guest says; ``has_guest``: it has one. Its time is the
-    ``clock``'s."""
+    """One machine, its events and its guest's output, on ``clock``. ``has_guest`` is false if it runs no guest."""
 
     def __init__(self, has_guest: bool, clock=HOST_CLOCK) -> None:
         self.has_guest, self.clock = has_guest, clock
@@ -135,7 +132,7 @@ class World:
         return [kind for _, kind, _, _ in self.peer_views]
 
     def stamp(self, kind: str) -> int:
-        """Of the last ``kind``."""
+        """Return the time of the last event of ``kind``."""
         return [stamp for _, told, stamp, _ in self.peer_views if told == kind][-1]
 
     def start(self) -> None:
@@ -143,7 +140,7 @@ class World:
         self.follow()
 
     def follow(self) -> None:
-        """The guest's line since the last start."""
+        """Open the guest's agent stream since the last start."""
         self.leave()
         if self.has_guest:
             self._stream = self.machine.agent_stream()
@@ -154,7 +151,7 @@ class World:
         self._stream, self._heard = None, b""
 
     def read(self) -> bytes | None:
-        """All that came by now; None: and no more will."""
+        """Return all data that has arrived, or None at the end of the stream."""
         while True:
             try:
                 chunk = self._stream.read(2**20)
@@ -165,13 +162,13 @@ class World:
             self._heard += chunk
 
     def executes(self) -> None:
-        """The guest says something that it had not said yet."""
+        """Wait for new output from the guest."""
         if self.has_guest:
             before = len(self.read())
             self.until(lambda: len(self.read()) > before)
 
     def rests(self) -> None:
-        """The guest says nothing for a while; what it had said before may still be on its way."""
+        """Check that the guest is silent for a while. Earlier output may still be in transit."""
         def is_silent() -> bool:
             before = self.read()
             self.clock.sleep(0.3)
@@ -180,7 +177,7 @@ class World:
             self.until(is_silent)
 
     def spoke_at(self) -> list[int]:
-        """When the guest spoke, where it knows; call it when the line is drained."""
+        """Return the times at which the guest wrote, if it knows them. Drain the stream first."""
         return [int(line) for line in self._heard.split(b"\n")[:-1] if line.isdigit()]
 
     def until(self, condition, within: float = PATIENCE) -> None:
@@ -213,7 +210,7 @@ def fabric(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def libvirt_world(tmp_path_factory):
-    """What all libvirt machines share: one libvirtd of our own. ``listen`` is the present test's."""
+    """The private libvirtd that all libvirt machines share. ``listen`` is set by the current test."""
     skip_unless("ip", "nft", "libvirtd", "qemu-system-x86_64", "qemu-img")
     pytest.importorskip("libvirt")
     from fenceline.machines.libvirt import driver as libvirt_driver
@@ -225,7 +222,7 @@ def libvirt_world(tmp_path_factory):
     shared = SimpleNamespace(listen=None, folder=folder)
     patch = pytest.MonkeyPatch()
     patch.setattr(libvirt_driver, "kvm_usable", lambda image: (False, "real mode is for TCG"))
-    patch.setenv("FENCELINE_CACHE", str(folder / "cache"))  # as on a host where libvirt has never asked QEMU
+    patch.setenv("FENCELINE_CACHE", str(folder / "cache"))  # as on a host where libvirt has never probed QEMU
     with real_fabric(load_topology("web-iscsi"), folder) as fabric:
         shared.fabric = fabric
         context = DriverContext(image, fabric, fabric._journal, lambda *event: shared.listen(*event), folder)
@@ -240,7 +237,7 @@ def libvirt_world(tmp_path_factory):
 
 @pytest.fixture
 def virtual_world():
-    """A machine in virtual time, off."""
+    """A powered-off machine in virtual time."""
     if shutil.which("gcc") is None:
         pytest.skip("gcc is not installed")
     folder = Path(tempfile.mkdtemp(prefix="fl-", dir="/dev/shm"))  # short, for sockets
@@ -293,7 +290,7 @@ def world(request, tmp_path):
         made.machine = shared.driver.create(spec(tmp_path, shared.fabric))
         yield made
         made.machine.close()
-        # the next test's machine has the same name, and does not know of this one
+        # The next test's machine has the same name, and does not know about this one.
         made.until(lambda: not made.machine.host.connection.listAllDomains())
     made.leave()
 
@@ -309,7 +306,7 @@ def test_it_is_off_until_it_is_started(world):
     assert all(world.stamp("power.on") <= spoke for spoke in world.spoke_at())  # before that it did not execute
 
 
-def test_what_runs_is_not_started_again(world):
+def test_a_running_machine_cannot_be_started_again(world):
     world.start()
     with pytest.raises(MachineError, match="rs-01 is running already"):
         world.machine.start()
@@ -327,7 +324,7 @@ def test_a_power_cut(world):
     assert before <= stamp <= world.clock.now_ns() and world.machine.power() is Power.OFF
     assert world.peer_views[-1][1:] == ("power.off", stamp, {"why": "fence"})
     if world.has_guest:
-        world.until(lambda: world.read() is None)  # its line ends with it
+        world.until(lambda: world.read() is None)  # its stream ends with it
         assert all(spoke <= stamp for spoke in world.spoke_at())  # after that nothing executed
     assert world.machine.power_off("again") == stamp and world.events_of() == ["power.on", "power.off"]
 
@@ -371,10 +368,10 @@ def test_a_reset_is_a_power_cut_and_a_start(world):
     world.follow()
     world.executes()
     if world.has_guest:
-        world.until(lambda: world.machine.spec.console.read_text().count("B") == 2)  # one file, through all its lives
+        world.until(lambda: world.machine.spec.console.read_text().count("B") == 2)  # one file across all boots
 
 
-def test_only_what_is_off_gets_another_system(world, tmp_path):
+def test_only_a_machine_that_is_off_can_be_reinstalled(world, tmp_path):
     (tmp_path / "newer.ext4").write_bytes(b"newer".ljust(2**20, b"\0"))
     present = getattr(world.machine, "image", SimpleNamespace())
     newer = SimpleNamespace(**vars(present) | {"rootfs": tmp_path / "newer.ext4", "folder": tmp_path})
@@ -382,7 +379,7 @@ def test_only_what_is_off_gets_another_system(world, tmp_path):
     with pytest.raises(MachineError, match="rs-01 is running: its system can't be replaced"):
         world.machine.reinstall(newer)
     world.machine.power_off()
-    if isinstance(world.driver, UmlDriver):  # a real kernel makes it, over the old system
+    if isinstance(world.driver, UmlDriver):  # a real kernel creates this file
         (tmp_path / NODE / "root.cow").touch()
     world.machine.reinstall(newer)
     assert world.machine.image is newer and not list(tmp_path.glob(f"{NODE}/root.*"))
@@ -408,7 +405,7 @@ def test_a_panic(world):
     assert world.events_of() == ["power.on", "power.off", "power.on"]
 
 
-def test_what_sleeps_can_not_panic(world):
+def test_a_paused_machine_cannot_panic(world):
     world.start()
     world.machine.pause()
     with pytest.raises(MachineError, match="rs-01 is paused: it can't panic"):
@@ -417,7 +414,7 @@ def test_what_sleeps_can_not_panic(world):
 
 
 @pytest.mark.parametrize("action", ["pause", "resume", "panic"])
-def test_what_is_off_can_not(world, action):
+def test_operations_on_a_machine_that_is_off_fail(world, action):
     with pytest.raises(MachineError, match="rs-01 is off"):
         getattr(world.machine, action)()
     assert world.machine.power() is Power.OFF and world.peer_views == []
@@ -430,7 +427,7 @@ def test_cables(world):
     cable.down()
     assert not cable.is_up() and other.is_up()
     world.machine.reset()
-    assert not cable.is_up() and other.is_up()  # out is out
+    assert not cable.is_up() and other.is_up()  # cutting twice is harmless
     cable.up()
     cable.up()
     assert cable.is_up() and other.is_up()
@@ -440,7 +437,7 @@ def test_cables(world):
         world.machine.link("storage-2")
 
 
-def test_stamps_go_one_way(world):
+def test_timestamps_never_go_back(world):
     begin = world.clock.now_ns()
     world.start()
     for step in (world.machine.pause, world.machine.resume, world.machine.reset, world.machine.pause,
@@ -453,7 +450,7 @@ def test_stamps_go_one_way(world):
 
 
 def held(world, seconds: float) -> None:
-    """The machine again, with a power-on that takes ``seconds``; it was on once."""
+    """Recreate the machine with a boot delay of ``seconds``, after one earlier boot."""
     world.machine.close()
     world.machine = world.driver.create(replace(world.machine.spec, boot_time=seconds))
     world.machine.start()
@@ -466,7 +463,7 @@ def held(world, seconds: float) -> None:
 def test_a_power_on_takes_its_time(world):
     held(world, 0.3)
     before = world.clock.now_ns()
-    with world.machine.lock:  # nothing begins while we look
+    with world.machine.lock:  # keeps the delayed start from running during the check
         world.machine.start()
         assert world.machine.power() is Power.ON, "as its fencing device says"
         assert world.events_of() == []
@@ -481,7 +478,7 @@ def test_a_power_on_takes_its_time(world):
 
 
 @pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
-def test_a_power_cut_ends_a_power_on(world):
+def test_a_power_cut_cancels_the_boot_delay(world):
     held(world, 600)
     world.machine.start()
     world.machine.power_off("fence")
@@ -496,10 +493,10 @@ def test_a_power_cut_ends_a_power_on(world):
 def test_a_watchdog_resets_a_machine_that_hangs(world):
     world.start()
     world.peer_views.clear()
-    with world.machine.lock:  # a busy host does not make it bite
+    with world.machine.lock:  # keeps a busy host from triggering the watchdog
         world.machine.pause(0.5)
         world.machine.resume()
-    world.machine.pause(0.6)  # the one before it has been fed, and bites no more
+    world.machine.pause(0.6)  # the previous watchdog was cancelled
     before = world.stamp("power.paused")
     world.until(lambda: "power.on" in world.events_of())
     assert world.events_of() == ["power.paused", "power.resumed", "power.paused", "power.off", "power.on"]

@@ -1,4 +1,4 @@
-"""Which driver is taken."""
+"""Selecting a machine driver."""
 
 from __future__ import annotations
 
@@ -7,18 +7,19 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import HostError
-from fenceline.machines import drivers; from fenceline.machines.image.guest_image import guest_image
+from fenceline.machines import drivers
+from fenceline.machines.image import guest_image
 from fenceline.machines.drivers import DRIVERS, make_driver, driver_names, resolve_driver_name
 from fenceline.machines.libvirt import kvm
 
 
 @pytest.fixture
 def plug_in(monkeypatch):
-    """A driver of somebody else's, which would be taken by itself with the preference it is called with."""
+    """Register a third-party driver with the preference that the test passes."""
     def make(preference: int) -> SimpleNamespace:
         kind = SimpleNamespace(name="cloud", title="a cloud", preference=lambda uri: preference,
                                make=lambda context, uri: ("cloud", context, uri))
-        monkeypatch.setattr(DRIVERS, "_there", {**dict(DRIVERS), "cloud": kind})
+        monkeypatch.setattr(DRIVERS, "_items", {**dict(DRIVERS), "cloud": kind})
         return kind
     return make
 
@@ -28,7 +29,7 @@ def no_kvm(monkeypatch):
     monkeypatch.setattr(guest_image, "find_image", lambda: None)
 
 
-def test_the_shipped_ones_come_through_the_registry():
+def test_the_shipped_drivers_come_from_the_registry():
     assert driver_names() == ("auto", "libvirt", "uml", "virtual")
     assert all(DRIVERS[name].name == name and DRIVERS[name].title for name in DRIVERS)
 
@@ -43,7 +44,7 @@ def test_uml_is_taken_where_kvm_does_not_work_and_libvirt_where_it_does(monkeypa
         assert resolve_driver_name("auto") == chosen
 
 
-def test_one_of_somebody_else_is_named_made_and_preferred_as_it_says(plug_in, no_kvm):
+def test_a_third_party_driver_can_be_named_created_and_preferred(plug_in, no_kvm):
     plug_in(0)
     assert driver_names() == ("auto", "cloud", "libvirt", "uml", "virtual")
     assert resolve_driver_name("auto") == "uml"
@@ -52,14 +53,14 @@ def test_one_of_somebody_else_is_named_made_and_preferred_as_it_says(plug_in, no
     assert make_driver("auto", "context") == ("cloud", "context", None)
 
 
-def test_an_unknown_one_is_refused_with_the_nearest():
+def test_an_unknown_driver_is_refused_with_a_suggestion():
     with pytest.raises(HostError, match=r"no driver 'libvrit'; the nearest: libvirt"):
         make_driver("libvrit", None)
 
 
-def test_where_none_suits_by_itself_one_must_be_named(plug_in, monkeypatch):
+def test_a_driver_must_be_named_if_none_can_be_selected(plug_in, monkeypatch):
     kind = plug_in(0)
-    monkeypatch.setattr(DRIVERS, "_there", {"cloud": kind})
-    with pytest.raises(HostError, match="no driver of machines suits this host by itself") as told:
+    monkeypatch.setattr(DRIVERS, "_items", {"cloud": kind})
+    with pytest.raises(HostError, match="no driver can be selected automatically") as told:
         resolve_driver_name(drivers.AUTO)
     assert "name one of cloud" in str(told.value) + told.value.detail

@@ -1,4 +1,4 @@
-"""The fabric, for real: a namespace of its own, with the bridges and taps of web-iscsi, and frames on them."""
+"""The real fabric: a private namespace with the bridges and taps of web-iscsi, and frames on them."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ MARK = b"\x88\xb5fenceline"  # an experimental EtherType, IEEE 802
 
 
 def host_view() -> tuple[str, ...]:
-    """What the host's own namespace looks like."""
+    """Return a snapshot of the host's own namespace."""
     commands = (["ip", "-o", "link"], ["ip", "-o", "address"], ["ip", "route", "show", "table", "all"],
                 ["nft", "list", "ruleset"], ["cat", "/proc/sys/net/ipv4/ip_forward"])
     return tuple(subprocess.run(command, capture_output=True, text=True, check=True).stdout for command in commands)
@@ -63,12 +63,12 @@ def to_bytes(text: str) -> bytes:
 
 
 def frame(fabric, node, network) -> bytes:
-    """A broadcast of ours."""
+    """Return a marked broadcast frame."""
     return b"\xff" * 6 + to_bytes(fabric.mac(node, network)) + MARK + bytes(40)
 
 
 def hears(fd, sender: bytes, within=0.3) -> bool:
-    """Whether a frame of ours from ``sender`` arrives."""
+    """Return whether a marked frame from ``sender`` arrives."""
     deadline = time.monotonic() + within
     while (left := deadline - time.monotonic()) > 0:
         if select.select([fd], [], [], left)[0]:
@@ -79,7 +79,7 @@ def hears(fd, sender: bytes, within=0.3) -> bool:
 
 
 def passes(fabric, network, source, target) -> bool:
-    """Whether a frame goes from machine to machine."""
+    """Return whether a frame gets from one machine to another."""
     with plugged(fabric, source, network) as one, plugged(fabric, target, network) as other:
         eventually(lambda: "LOWER_UP" in fabric.run(["ip", "link", "show", fabric.tap(target, network)]))
         for _ in range(5):  # a port that has just come up may lose a frame or two
@@ -107,7 +107,7 @@ def links(fabric) -> dict[str, dict]:
     return {link["ifname"]: link for link in json.loads(fabric.run(["ip", "-j", "-d", "link"]))}
 
 
-def test_what_is_in_the_way_on_a_cable_is_told(fabric):
+def test_the_queues_on_a_cable_are_reported(fabric):
     assert fabric.has_device(fabric.tap("rs-01", "service")) and not fabric.has_device("t99n99")
     assert "tbf" not in fabric.queues("rs-01", "service")
     fabric.run(["tc", "qdisc", "add", "dev", fabric.tap("rs-01", "service"), "root", "tbf", "rate", "1000kbit", "burst",
@@ -119,7 +119,7 @@ def test_what_is_in_the_way_on_a_cable_is_told(fabric):
     assert "tbf" not in fabric.queues("rs-01", "service")
 
 
-def test_a_cable_that_is_not_there_has_no_queue_to_tell_of(fabric, monkeypatch):
+def test_querying_a_missing_cable_is_an_error(fabric, monkeypatch):
     monkeypatch.setattr(fabric, "tap", lambda node, network: "t99n99")
     with pytest.raises(HostError, match=f"no device t99n99 in the namespace {fabric.namespace}"):
         fabric.queues("rs-01", "service")
@@ -137,7 +137,7 @@ def test_a_bridge_for_each_network_and_a_tap_for_each_card(fabric, topology):
         assert (settings["stp_state"], settings["forward_delay"], settings["mcast_snooping"]) == (0, 0, 0)
 
 
-def test_our_addresses_are_those_of_the_plan_and_no_others(fabric):
+def test_the_harness_has_exactly_the_planned_addresses(fabric):
     found = {link["ifname"]: [one["local"] for one in link["addr_info"]]
              for link in json.loads(fabric.run(["ip", "-j", "address"]))}
     assert {name: sorted(addresses) for name, addresses in found.items() if addresses and name != "lo"} == {
@@ -166,7 +166,7 @@ def test_the_host_is_not_touched(tmp_path, topology):
 def test_close_leaves_nothing_and_may_be_repeated(tmp_path, topology):
     journal = Journal(tmp_path / "x.jsonl")
     made = Fabric(f"t{secrets.token_hex(3)}", topology, journal)
-    made.close()  # before it was made
+    made.close()  # before create
     made.create()
     place = Path("/var/run/netns") / made.namespace
     assert place.exists()
@@ -195,7 +195,7 @@ def test_a_namespace_that_another_removes_meanwhile_has_gone_and_one_that_stays_
     assert not ask(name)
 
 
-def test_a_thread_enters_alone_and_comes_back(fabric):
+def test_only_the_calling_thread_enters_and_it_returns(fabric):
     def inode():
         return os.stat(f"/proc/self/task/{threading.get_native_id()}/ns/net").st_ino
     outside, seen = inode(), {}
@@ -220,7 +220,7 @@ def test_a_command_inside(fabric):
         fabric.run(["nft", "list", "table", "bridge", "moon"])
 
 
-def test_what_the_host_lacks_is_named(fabric, monkeypatch):
+def test_a_missing_program_is_named(fabric, monkeypatch):
     monkeypatch.setenv("PATH", "/nonexistent")
     with pytest.raises(HostError, match="ip is not installed: `fenceline doctor`"):
         fabric.run(["true"])
@@ -233,7 +233,7 @@ def test_a_command_that_hangs_is_the_hosts_fault(fabric, monkeypatch):
         fabric.run(["sleep", "2"])
 
 
-def test_without_root_it_says_so(tmp_path, topology, monkeypatch):
+def test_creating_it_without_root_is_a_clear_error(tmp_path, topology, monkeypatch):
     monkeypatch.setattr(rootless, "is_root", lambda: False)
     journal = Journal(tmp_path / "x.jsonl")
     with pytest.raises(HostError, match="needs root"):
@@ -265,7 +265,7 @@ def test_networks_do_not_leak_into_each_other(fabric):
         assert not hears(other, to_bytes(fabric.mac("rs-01", "heartbeat")), 0.2)
 
 
-def test_who_answers_arp(fabric):
+def test_answers_arp(fabric):
     assert not fabric.answers_arp("rs-01", "heartbeat", 0.15)
     with answering(fabric, "rs-01", "heartbeat"):
         assert fabric.answers_arp("rs-01", "heartbeat", 3)
@@ -281,7 +281,7 @@ def test_who_answers_arp(fabric):
 
 @pytest.fixture
 def cluster(fabric, topology):
-    """As much of a cluster as network faults need, around the real fabric."""
+    """Return the parts of a cluster that network faults need, around the real fabric."""
     made = SimpleNamespace(
         fabric=fabric, topology=topology, log=EventLog(), clock=HOST_CLOCK, boot_deadline=3.0,
             is_running=lambda node: True,
@@ -311,7 +311,7 @@ def test_the_fault_packet_drop_for_real(cluster, percent):
     with plugged(fabric, "rs-01", "heartbeat") as one:
         fault.inject(cluster)
 
-        def send(stop):  # all the time: a switch's port that was just plugged in takes a moment to forward
+        def send(stop):  # continuously: a new switch port takes a moment to forward
             while not stop.wait(0.001):
                 os.write(one, frame(fabric, "rs-01", "heartbeat"))
         try:

@@ -1,4 +1,4 @@
-"""The guest image: recipe, cache, errors. Nothing here builds one; a finished one is looked into if it is there."""
+"""The guest image: recipe, cache and errors. No test builds one; some inspect the cached image if there is one."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.host.sandbox import Sandbox
-from fenceline.machines.image import rootfs
+from fenceline.machines.image import guest_image, rootfs
 from fenceline.machines.image.guest_image import ImageError, find_image, recipe_key
 from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.image.rootfs import read_packages
@@ -50,15 +50,15 @@ def test_cache_dir_prefers_its_own_variable(monkeypatch, tmp_path):
     assert guest_image.cache_dir() == tmp_path / "own"
 
 
-def test_a_disk_of_ones_own_is_taken_as_it_is(tmp_path):
+def test_a_user_supplied_disk_is_used_as_it_is(tmp_path):
     disk = tmp_path / "mine.img"
     for begins, form in ((b"QFI\xfb\0\0\0\3", "qcow2"), (b"\xeb\x63\x90", "raw")):
         disk.write_bytes(begins)
         found = guest_image.ensure_image(print, Guest(image=str(disk)))
         assert found.boots_itself and found.facts["format"] == form and found.versions() == {}
-    with pytest.raises(ImageError, match="packages can't be laid over"):
+    with pytest.raises(ImageError, match="packages can't be added to"):
         guest_image.ensure_image(print, Guest(image=str(disk), debs=("x.deb",)))
-    with pytest.raises(ImageError, match="No such file.*that boots by itself"):
+    with pytest.raises(ImageError, match="No such file.*name a bootable"):
         guest_image.ensure_image(print, Guest(image=str(tmp_path / "none")))
     with pytest.raises(ValueError, match="packages: nothing is laid over a disk of your own"):
         Guest(image="x", packages=("nginx",))
@@ -102,7 +102,7 @@ def test_recipe_lists_each_package_once():
     assert {"pacemaker", "heartbeat", "open-iscsi"} <= set(got.install)
 
 
-def test_a_release_has_packages_in_the_place_of_the_recipes(monkeypatch, tmp_path):
+def test_a_release_replaces_packages_of_the_recipe(monkeypatch, tmp_path):
     asked, newer = rootfs.packages_for("bookworm").install, rootfs.packages_for("trixie").install
     assert [one for one in asked if one not in newer] == ["fence-agents"]
     agents, python = sorted(set(newer) - set(asked), reverse=True)
@@ -127,7 +127,7 @@ def test_no_mirror_is_written_into_the_recipe():
 def test_a_finished_image_is_found_at_once(cache):
     assert find_image() is None
     folder = finished(cache, recipe_key())
-    got = guest_image.ensure_image(progress=pytest.fail)  # who builds one says so
+    got = guest_image.ensure_image(progress=pytest.fail)  # a build would report progress
     assert got.rootfs == folder / "rootfs.ext4"
     assert uml_kernel.kernel_in(got).seccomp
 
@@ -224,7 +224,7 @@ def test_a_failed_build_is_explained(tmp_path, log, message):
     assert message in rootfs._failure_message(1, log, path)
 
 
-def test_progress_says_stages_and_remembers_the_first_error():
+def test_progress_reports_stages_and_keeps_the_first_error():
     said: list[str] = []
     watch = rootfs._BuildProgress(said.append)
     for line in ("I: extracting archives...", "Unpacking x", "E: broken", "E: setup failed"):
@@ -256,7 +256,8 @@ def test_no_kernel_at_all_is_one_clear_message(tmp_path, monkeypatch):
 
     monkeypatch.setattr(uml_kernel, "_fetch", unreachable)
     monkeypatch.setattr(uml_kernel, "HOST_BINARY", tmp_path / "none")
-    monkeypatch.setattr(uml_kernel, "cache_dir", lambda: tmp_path / "cache")  # one that was good here would be taken
+    # otherwise the cached fallback kernel would be used
+    monkeypatch.setattr(uml_kernel, "cache_dir", lambda: tmp_path / "cache")
     said: list[str] = []
     with pytest.raises(UmlKernelError, match="mirror down.*install it"):
         uml_kernel.fetch_uml_kernel(tmp_path / "out", tmp_path / "out", tmp_path / "log", said.append)
@@ -320,7 +321,7 @@ def test_recipe_programs_are_valid():
     assert sys.version_info >= (3, 11)
 
 
-def test_what_a_guest_has_beside_makes_an_image_of_its_own_and_none_the_same(tmp_path):
+def test_guest_additions_change_the_key_and_empty_ones_do_not(tmp_path):
     one, two = Guest(packages=("apache2", "redis")), Guest(packages=("redis", "apache2"))
     assert recipe_key(Guest()) == recipe_key() and recipe_key(one) == recipe_key(two)
     deb = tmp_path / "x_1_all.deb"
@@ -333,8 +334,8 @@ def test_what_a_guest_has_beside_makes_an_image_of_its_own_and_none_the_same(tmp
     assert recipe_key(others[3]) not in keys
 
 
-def test_the_key_of_the_guest_that_all_have_stays():
-    # who changes the recipe changes this, and everybody builds anew: what a guest may have beside must not
+def test_the_key_of_the_default_guest_is_stable():
+    # A change of the recipe changes this key and makes every user rebuild. New kinds of guest addition must not.
     digest = guest_image.hashlib.sha256(f"format {guest_image.FORMAT} bookworm {guest_image.ROOTFS_SIZE}\n".encode())
     for path in guest_image._recipe_files():
         digest.update(f"{path.relative_to(guest_image.RECIPE).as_posix()}\0{path.stat().st_size}\n".encode())
@@ -344,7 +345,7 @@ def test_the_key_of_the_guest_that_all_have_stays():
 
 @pytest.mark.parametrize(("name", "words"), [("no", "no such file"), ("empty", "no Debian package"),
                                              ("x.txt", "no Debian package")])
-def test_packages_as_files_that_are_not_there_are_one_clear_message(tmp_path, name, words):
+def test_missing_deb_files_are_one_clear_message(tmp_path, name, words):
     (tmp_path / "empty").mkdir()
     (tmp_path / "x.txt").touch()
     with pytest.raises(ImageError, match=f"{name}: {words}.*NAME.deb") as raised:
@@ -352,7 +353,7 @@ def test_packages_as_files_that_are_not_there_are_one_clear_message(tmp_path, na
     assert "\n" not in str(raised.value)
 
 
-def test_what_a_guest_has_beside_is_laid_over_the_packages(tmp_path):
+def test_guest_additions_are_applied_after_the_packages(tmp_path):
     for name in ("pacemaker_9_amd64.deb", "pacemaker-remote_9_amd64.deb"):
         (tmp_path / name).touch()
     guest = Guest(debs=(str(tmp_path),), files={"/etc/x": "text", "/usr/bin/y": "#!/bin/sh\n"}, run=("echo 'a b'",))

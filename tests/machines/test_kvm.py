@@ -1,4 +1,4 @@
-"""Whether KVM is believed, with stand-ins for QEMU."""
+"""The KVM probe, with stubs for QEMU."""
 
 import json
 import time
@@ -15,7 +15,7 @@ HANGS = ["sh", "-c", "echo 'Probing EDD... ok'; exec sleep 600"]
 DIES = ["sh", "-c", "echo 'failed to initialize kvm: Permission denied'; exit 1"]
 
 
-def test_a_kernel_that_speaks_proves_kvm_at_once():
+def test_a_kernel_that_prints_proves_kvm_at_once():
     begun = time.monotonic()
     assert kvm.probe(SAYS, 600.0, Sandbox())[0]
     assert time.monotonic() - begun < 300
@@ -46,36 +46,36 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setattr(kvm.shutil, "which", lambda _name: str(tmp_path / "qemu"))
     asked = []
     monkeypatch.setattr(kvm, "probe", lambda command, *_: (asked.append(command), (False, "it hangs"))[1])
-    return SimpleNamespace(folder=tmp_path, deferred_jobs=asked, image=SimpleNamespace(
+    return SimpleNamespace(folder=tmp_path, asked=asked, image=SimpleNamespace(
         qemu_kernel=tmp_path / "vmlinuz", boots_itself=False))
 
 
-def test_the_answer_is_kept(host):
+def test_the_result_is_cached(host):
     assert kvm.kvm_usable(host.image) == (False, "it hangs")
     assert kvm.kvm_usable(host.image) == (False, "it hangs")
-    assert len(host.deferred_jobs) == 1
-    assert host.deferred_jobs[0][0] == str(host.folder / "qemu")
+    assert len(host.asked) == 1
+    assert host.asked[0][0] == str(host.folder / "qemu")
 
 
 @pytest.mark.parametrize("name", ["boot_id", "vmlinuz", "qemu"])
-def test_another_boot_kernel_or_qemu_asks_anew(host, name):
+def test_another_boot_kernel_or_qemu_probes_again(host, name):
     kvm.kvm_usable(host.image)
     (host.folder / name).write_text("something else")
     kvm.kvm_usable(host.image)
-    assert len(host.deferred_jobs) == 2
-    assert len(list((host.folder / "cache/kvm").iterdir())) == 1  # old answers go
+    assert len(host.asked) == 2
+    assert len(list((host.folder / "cache/kvm").iterdir())) == 1  # old results are removed
 
 
-def test_a_damaged_answer_is_asked_for_anew(host):
+def test_a_damaged_cache_file_probes_again(host):
     kvm.kvm_usable(host.image)
     (answer,) = (host.folder / "cache/kvm").iterdir()
     answer.write_text("{")
     kvm.kvm_usable(host.image)
-    assert len(host.deferred_jobs) == 2
+    assert len(host.asked) == 2
     assert json.loads(answer.read_text())["usable"] is False
 
 
 def test_no_device(host, monkeypatch):
     monkeypatch.setattr(kvm, "DEVICE", Path("/nonexistent"))
     assert kvm.kvm_usable(host.image)[0] is False
-    assert not host.deferred_jobs
+    assert not host.asked

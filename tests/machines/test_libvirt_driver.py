@@ -1,4 +1,4 @@
-"""The driver on libvirt's own fake, ``test:///default``: needs neither root nor QEMU."""
+"""The driver on libvirt's test driver, ``test:///default``, which needs neither root nor QEMU."""
 
 import os
 import time
@@ -36,7 +36,7 @@ class FakeFabric:
 
 @pytest.fixture
 def world(tmp_path, monkeypatch):
-    """A driver on the fake, all that was told to its listener, and what the driver hears of libvirt, by event."""
+    """A driver on the test connection, the events that its listener got, and its libvirt callbacks by event id."""
     heard = {}
     register = libvirt.virConnect.domainEventRegisterAny
     monkeypatch.setattr(libvirt.virConnect, "domainEventRegisterAny", lambda connection, domain, event, *callback: (
@@ -47,7 +47,7 @@ def world(tmp_path, monkeypatch):
     journal = Journal(tmp_path / "journal.jsonl")
     context = DriverContext(image, FakeFabric(), journal, lambda *event: events.append(event), tmp_path)
     driver = LibvirtDriver(context, FAKE)
-    yield SimpleNamespace(driver=driver, events=events, journal=journal, folder=tmp_path, context=context, feed=heard)
+    yield SimpleNamespace(driver=driver, events=events, journal=journal, folder=tmp_path, context=context, callbacks=heard)
     driver.close()
     journal.close(remove=True)
 
@@ -63,7 +63,7 @@ def kinds(world):
     return [kind for _, kind, _, _ in world.events]
 
 
-def test_a_name_that_libvirt_is_about_to_give_free_is_waited_for(machine, monkeypatch):
+def test_a_name_that_libvirt_is_about_to_release_is_waited_for(machine, monkeypatch):
     real, refused = libvirt.virConnect.createXML, iter([True, True, False])
 
     def create(*words):
@@ -75,7 +75,7 @@ def test_a_name_that_libvirt_is_about_to_give_free_is_waited_for(machine, monkey
     assert machine.power() is Power.ON and next(refused, None) is None
 
 
-def test_start_and_power_off_are_told(world, machine):
+def test_start_and_power_off_are_reported(world, machine):
     assert machine.power() is Power.OFF
     before = time.monotonic_ns()
     machine.start()
@@ -141,26 +141,26 @@ def test_a_machine_that_was_shut_down_from_inside_has_not_crashed(world, machine
 
 
 @pytest.mark.parametrize(("words", "why"), [
-    # as Linux 6.1 says it on QEMU: softdog's last word, that of a clean reboot, and of an SBD that swallowed its pill
+    # Linux 6.1's last messages on QEMU: after softdog, a clean reboot, and an SBD poison pill.
     ("softdog: Initiating system reboot", "watchdog"), ("reboot: Restarting system", "reboot"),
     ("sysrq: Resetting", "sysrq")])
 def test_a_guest_that_resets_itself_is_seen_and_starts_again(world, machine, words, why):
-    machine.spec.console.write_text("softdog: Initiating system reboot\n")  # of an earlier life
+    machine.spec.console.write_text("softdog: Initiating system reboot\n")  # from an earlier boot
     machine.start()
     first = machine.agent_stream()
     with machine.spec.console.open("a") as console:
         console.write(f"{words}\n")
-    # as libvirt tells it of QEMU; the fake itself has no such event
-    world.feed[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
+    # The test driver has no such event, so send the one that libvirt sends for QEMU.
+    world.callbacks[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
     eventually(lambda: len(world.events) == 3)
     assert [(event[1], event[3]) for event in world.events] == [
         ("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
     assert machine.power() is Power.ON
-    assert heard(first) == b""  # the agent's lines of the new life come over a new stream
+    assert heard(first) == b""  # the new boot has a new agent stream
     first.close()
 
 
-def test_a_reset_of_a_machine_that_is_off_by_now_is_of_no_meaning(world, machine):
+def test_a_reset_of_a_machine_that_is_already_off_is_ignored(world, machine):
     machine.start()
     run = machine.run
     machine.power_off("fence")
@@ -169,7 +169,7 @@ def test_a_reset_of_a_machine_that_is_off_by_now_is_of_no_meaning(world, machine
 
 
 def test_a_qemu_that_ended_is_reaped_at_once_whatever_the_hosts_init_does(machine):
-    """libvirt gives its name to no other before: seen as a fenced node that did not start for two minutes."""
+    """libvirt keeps the domain name until then. Regression: a fenced node did not start for two minutes."""
     machine.start()
     child = os.posix_spawn("/bin/true", ["true"], {})
     machine._watch(libvirt_run.Boot(machine.run.domain, machine.run.console), child)
@@ -177,11 +177,11 @@ def test_a_qemu_that_ended_is_reaped_at_once_whatever_the_hosts_init_does(machin
         os.kill(child, 0)
 
 
-def test_an_end_of_our_own_is_told_once(world, machine):
+def test_a_power_off_by_the_harness_is_reported_once(world, machine):
     for _ in range(3):
         machine.start()
         machine.power_off()
-    eventually(world.driver._ends.empty)
+    eventually(world.driver._stop_events.empty)
     assert kinds(world) == ["power.on", "power.off"] * 3
 
 

@@ -1,4 +1,4 @@
-"""Which packets a fault means: nft's words, and the same said of a frame."""
+"""Packet filters: the nft expression and the Python matcher must agree."""
 
 from __future__ import annotations
 
@@ -71,5 +71,5 @@ def test_a_length():
     (Shaping(period=0.5), "netem limit 10000 slot 500000us"),
     (Shaping(rate=800), "tbf rate 800kbit burst 6000 latency 100ms"),
 ])
-def test_what_tc_is_told(shaping, words):
+def test_tc_arguments(shaping, words):
     assert " ".join(shaping.tc) == words and shaping.discipline == words.split()[0]

@@ -29,7 +29,7 @@ from fenceline.observe.loop import ObserverLoop
 from tests.clocks import PATIENCE, eventually
 from tests.fakes import fake_image, heard
 
-#: Says what it was given, ticks once on its agent's line, and goes on with a child of its own.
+#: Prints its arguments, ticks once on its agent's line, and keeps running with a child.
 KERNEL = """#!/bin/bash
 echo "$@"
 for word; do case $word in ssl0=null,fd:*) echo tick >&"${word##*:}" ;; esac; done
@@ -84,7 +84,7 @@ def machine(world, tmp_path):
                                            tmp_path / "rs-01.log", (tmp_path / "lun.raw",)))
 
 
-def told(world):
+def reported(world):
     return [(event[1], event[3]) for event in world.events]
 
 
@@ -104,7 +104,7 @@ def test_the_kernels_command_line(machine, world, tmp_path):
         "vec0:transport=tap,ifname=t0n0,mac=52:54:00:fe:00:0b", "vec1:transport=tap,ifname=t0n1,mac=52:54:00:fe:01:0b"]
 
 
-def test_our_own_kernel_is_booted_where_it_is_asked_for_and_the_run_says_so(machine, world, monkeypatch):
+def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machine, world, monkeypatch):
     own = SimpleNamespace(binary=Path("/cache/linux"), source="7.2.13-1", recipe="abc")
     monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: own)
     world.image.packages.write_text("")
@@ -118,7 +118,7 @@ def test_our_own_kernel_is_booted_where_it_is_asked_for_and_the_run_says_so(mach
 
 
 @pytest.mark.parametrize(("choice", "words"), [("own", "fenceline kernel build"), ("mine", "say debian or own")])
-def test_a_kernel_that_is_asked_for_and_is_not_there(machine, monkeypatch, choice, words):
+def test_a_selected_kernel_that_is_missing(machine, monkeypatch, choice, words):
     monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: None)
     monkeypatch.setenv("FENCELINE_UML_KERNEL", choice)
     with pytest.raises(HostError, match=f"FENCELINE_UML_KERNEL={choice}: .*{words}"):
@@ -144,10 +144,10 @@ def test_start_and_power_cut(machine, world):
     stamp = machine.power_off("fence")
     assert machine.power() is Power.OFF
     assert process.group_members(pid) == []  # the whole group, at once
-    assert told(world) == [("power.on", {}), ("power.off", {"why": "fence"})]
+    assert reported(world) == [("power.on", {}), ("power.off", {"why": "fence"})]
     assert before < world.events[0][2] <= world.events[1][2] == stamp <= time.monotonic_ns()
     assert open_entries(world.journal.path) == []
-    assert machine.power_off() == stamp and len(world.events) == 2  # off is off
+    assert machine.power_off() == stamp and len(world.events) == 2  # a second power_off does nothing
 
 
 def test_the_kernel_gets_our_console_and_nothing_of_our_environment(machine, monkeypatch, world):
@@ -172,8 +172,8 @@ def test_the_agents_line(machine):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to go before others")
-def test_a_machine_that_the_observers_start_is_no_faster_than_others(machine, world):
-    """A fenced node came back at the observers' own nice -15, 4 times of 4."""
+def test_a_machine_started_by_an_observer_thread_has_normal_priority(machine, world):
+    """Regression: a fenced node always came back with the observers' nice value of -15."""
     loop = ObserverLoop(EventLog())
     try:
         nice = []
@@ -192,7 +192,7 @@ def test_a_machine_that_the_observers_start_is_no_faster_than_others(machine, wo
 
 
 @pytest.mark.parametrize("is_storage_host", [False, True])
-def test_a_machine_keeps_to_one_cpu_but_for_a_storage_host(machine, is_storage_host):
+def test_a_machine_is_pinned_to_one_cpu_unless_it_is_a_storage_host(machine, is_storage_host):
     machine.spec = replace(machine.spec, is_storage_host=is_storage_host)
     machine.start()
     assert len(os.sched_getaffinity(*machine.processes())) == (len(os.sched_getaffinity(0)) if is_storage_host else 1)
@@ -212,7 +212,7 @@ def test_reset(machine, world):
     pid = running_entry(world).undo["pid"]
     machine.reset("fence")
     assert running_entry(world).undo["pid"] != pid
-    assert told(world) == [("power.on", {}), ("power.off", {"why": "fence"}), ("power.on", {})]
+    assert reported(world) == [("power.on", {}), ("power.off", {"why": "fence"}), ("power.on", {})]
 
 
 def state_of(pid):
@@ -227,13 +227,13 @@ def test_pause_and_resume(machine, world):
     world.stopped = lambda: stopped.append({state_of(member) for member in process.group_members(pid)})
     machine.pause()
     assert machine.power() is Power.PAUSED
-    assert stopped == [{"T"}]  # when it is told
+    assert stopped == [{"T"}]  # at the time of the event
     machine.pause()
     machine.resume()
     machine.resume()
     assert machine.power() is Power.ON
     eventually(lambda: "T" not in {state_of(member) for member in process.group_members(pid)})
-    assert [kind for kind, _ in told(world)] == ["power.on", "power.paused", "power.resumed"]
+    assert [kind for kind, _ in reported(world)] == ["power.on", "power.paused", "power.resumed"]
 
 
 def test_the_power_of_a_paused_machine_can_be_cut(machine, world):
@@ -258,7 +258,7 @@ def test_a_kernel_that_ends_by_itself_has_crashed(machine, world):
     pid = world.events and world.context.journal and open_entries(world.journal.path)
     eventually(lambda: machine.power() is Power.OFF)
     eventually(lambda: len(world.events) == 2)
-    assert told(world)[1] == ("power.off", {"why": "crash"})
+    assert reported(world)[1] == ("power.off", {"why": "crash"})
     assert open_entries(world.journal.path) == []
     for entry in pid:
         assert process.group_members(entry.undo["pid"]) == []
@@ -269,7 +269,7 @@ def test_a_kernel_that_was_shut_down_from_inside_has_not_crashed(machine, world,
     world.kernel.write_text(f"#!/bin/sh\necho '[   12.3] reboot: {words}'\n")
     machine.start()
     eventually(lambda: len(world.events) == 2)
-    assert told(world)[1] == ("power.off", {"why": "poweroff"}) and machine.power() is Power.OFF
+    assert reported(world)[1] == ("power.off", {"why": "poweroff"}) and machine.power() is Power.OFF
     machine.start()
 
 
@@ -283,15 +283,15 @@ exec {folder}/reset
 
 
 @pytest.mark.parametrize(("words", "why"), [
-    # as UML 7.2.7 says it: softdog's last word, that of a clean reboot, and of an SBD that swallowed its pill
+    # UML 7.2.7's last messages: after softdog, a clean reboot, and an SBD poison pill.
     ("softdog: Initiating system reboot", "watchdog"), ("reboot: Restarting system", "reboot"),
     ("watchdog: watchdog1: watchdog did not stop!\nsysrq: Resetting", "sysrq")])
 def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, world, tmp_path, words, why):
-    machine.spec.console.write_text("softdog: Initiating system reboot\n")  # of an earlier life
+    machine.spec.console.write_text("softdog: Initiating system reboot\n")  # from an earlier boot
     world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words=words, folder=tmp_path))
     machine.start()
     eventually(lambda: len(world.events) == 3)
-    assert told(world) == [("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
+    assert reported(world) == [("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
     assert machine.power() is Power.ON and running_entry(world).undo["pid"]
 
 
@@ -300,13 +300,13 @@ def test_a_kernel_that_panics_in_its_watchdog_s_reset_starts_again(machine, worl
                                           folder=tmp_path / "nowhere"))
     machine.start()
     eventually(lambda: len(world.events) == 3)
-    assert told(world) == [("power.on", {}), ("power.off", {"why": "watchdog"}), ("power.on", {})]
+    assert reported(world) == [("power.on", {}), ("power.off", {"why": "watchdog"}), ("power.on", {})]
 
 
-def test_the_kernel_would_execute_what_tells_that_it_resets(machine, world):
+def test_the_kernels_argv0_is_the_reset_script(machine, world):
     """UML resets itself by executing its argv[0]."""
     world.kernel.unlink()
-    world.kernel.symlink_to("/usr/bin/tail")  # a binary: of a script it would be the interpreter's
+    world.kernel.symlink_to("/usr/bin/tail")  # a binary, because a script's argv[0] would be its interpreter
     machine.command = lambda pipe: [str(world.kernel), "-f", "/dev/null"]
     machine.start()
     pid = running_entry(world).undo["pid"]
@@ -342,10 +342,11 @@ def test_panic(machine, world, mconsole):
     machine.panic()
     assert machine.power() is Power.OFF
     assert (machine.spec.folder / "asked").read_text() == f"{machine.spec.folder}/rs-01/mconsole sysrq c\n"
-    assert told(world)[-1] == ("power.off", {"why": "panic"})
+    assert reported(world)[-1] == ("power.off", {"why": "panic"})
     assert process.group_members(pid) == []
     watcher.join(PATIENCE)
-    assert not watcher.is_alive() and [kind for kind, _ in told(world)].count("power.off") == 1  # it is not told again
+    # it is not reported again
+    assert not watcher.is_alive() and [kind for kind, _ in reported(world)].count("power.off") == 1
 
 
 def test_a_panic_that_does_not_come(machine, world, mconsole, monkeypatch):
@@ -373,7 +374,7 @@ def test_cables(machine, world):
     assert not cable.is_up() and machine.link("heartbeat").is_up()
     cable.up()
     assert cable.is_up()
-    assert told(world) == [("link.down", {"network": "service"})] * 2 + [("link.up", {"network": "service"})]
+    assert reported(world) == [("link.down", {"network": "service"})] * 2 + [("link.up", {"network": "service"})]
     with pytest.raises(MachineError, match="rs-01 is not plugged into storage"):
         machine.link("storage")
 

@@ -1,4 +1,4 @@
-"""Which UML kernel is taken: the newest that is good, else the last one that was good here, else the host's own."""
+"""Choosing the UML kernel: the newest that works, else the last working download, else the host's."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.machines.image.debs import ToolError, private_apt
-from fenceline.machines.uml import kernel; from fenceline.machines.uml import verification
+from fenceline.machines.uml import kernel, verification
 from fenceline.machines.uml.kernel import fetch_uml_kernel, relocate_kernel
 from fenceline.machines.uml.verification import MODULES, UmlKernelError, verify_kernel
 from tests.fakes import fake_image
@@ -31,7 +31,7 @@ def made(folder: Path, does: str = BOOTS, modules: tuple[str, ...] = MODULES, ve
 
 
 @pytest.mark.parametrize(("does", "seccomp"), [(BOOTS, True), (PTRACE, False)])
-def test_one_that_boots_is_good(tmp_path, does, seccomp):
+def test_a_kernel_that_boots_is_accepted(tmp_path, does, seccomp):
     assert verify_kernel(made(tmp_path, does), tmp_path / "modules", tmp_path / "log") is seccomp
     assert "Linux version 9.9" in (tmp_path / "log").read_text()
 
@@ -39,7 +39,7 @@ def test_one_that_boots_is_good(tmp_path, does, seccomp):
 @pytest.mark.parametrize(("changes", "words"), [
     ({"does": PANICS}, "does not boot within"), ({"modules": MODULES[:-1]}, f"has no {MODULES[-1]}"),
     ({"config": ""}, "no vector network cards")])
-def test_one_that_is_not_good_is_said(tmp_path, changes, words):
+def test_a_rejected_kernel_is_reported(tmp_path, changes, words):
     with pytest.raises(UmlKernelError, match=words):
         verify_kernel(made(tmp_path, **changes), tmp_path / "modules", tmp_path / "log")
 
@@ -47,7 +47,7 @@ def test_one_that_is_not_good_is_said(tmp_path, changes, words):
 @pytest.mark.parametrize(("told", "words"), [
     ("E: Release file for http://m.test/unstable/InRelease is expired (invalid since 9d).", "has expired: .*MIRROR"),
     ("E: Failed to fetch", "reading Debian unstable's package list failed")])
-def test_a_mirror_that_is_not_kept_up_is_said_as_that(tmp_path, monkeypatch, told, words):
+def test_an_outdated_mirror_is_reported(tmp_path, monkeypatch, told, words):
     (tmp_path / "bin").mkdir()
     apt = tmp_path / "bin/apt-get"
     apt.write_text(f"#!/bin/sh\necho '{told}'\nexit 100\n")
@@ -60,7 +60,7 @@ def test_a_mirror_that_is_not_kept_up_is_said_as_that(tmp_path, monkeypatch, tol
 
 @pytest.fixture
 def world(tmp_path, monkeypatch):
-    """Debian's newest does ``newest``, and the host has none of its own; gives a function that fetches."""
+    """Return a function that fetches a kernel. Debian's newest behaves as ``newest``, and the host has none."""
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(kernel, "HOST_BINARY", tmp_path / "none")
     monkeypatch.setattr(kernel, "_set_library_path", lambda *_: None)
@@ -93,9 +93,9 @@ def test_a_newer_one_that_does_not_boot_is_passed_over_for_the_last_that_did(wor
     assert world(BOOTS, "9.9.4")[0].version == "9.9.4"
 
 
-def test_where_none_is_good_all_reasons_are_said(world, monkeypatch):
+def test_all_reasons_are_reported_if_no_kernel_works(world, monkeypatch):
     monkeypatch.setattr(verification, "BOOT_TIMEOUT_S", 0.2)
-    with pytest.raises(UmlKernelError, match="unstable: .*does not boot.*kept: none was good.*host: .*user-mode-linux"):
+    with pytest.raises(UmlKernelError, match="unstable: .*does not boot.*kept: no earlier download worked.*host: .*user-mode-linux"):
         world(PANICS, "9.9.1")
 
 

@@ -1,4 +1,4 @@
-"""A kernel's end of vhost-user, as drivers/virtio/uml has it: memory, rings, kicks; calls are answered by a thread."""
+"""A fake kernel side of vhost-user, like drivers/virtio/uml: memory, rings and kicks. A thread acknowledges calls."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ENTRIES = 64
 
 
 class Frontend:
-    """Plugged into ``device``; ``at(n)`` is where the buffers of the test may be."""
+    """A fake guest plugged into ``device``. ``at(n)`` is an address for the test's buffers."""
 
     def __init__(self, device: Device, rings: int) -> None:
         self.device, self.calendar = device, device.calendar
@@ -47,7 +47,7 @@ class Frontend:
         return 0x10000 + number * 0x1000
 
     def tell(self, request: int, payload: bytes, fds: list[int] | None = None) -> bytes:
-        """Sends a message that wants an answer, lets the device give it, and returns it."""
+        """Send a message that needs a reply, let the device handle it, and return the reply."""
         socket.send_fds(self.socket, [_HEADER.pack(request, 1 | 8, len(payload)) + payload], fds or [])
         return self._hear()
 
@@ -70,7 +70,7 @@ class Frontend:
         return got[0][_HEADER.size:]
 
     def offer(self, ring: int, *buffers: tuple[int, int, bool], kick: bool = True) -> int:
-        """Makes a chain of (address, length, is the device to write to it) available; its head."""
+        """Make a chain of (address, length, device-writable) available, and return its head."""
         base, first = ring * _RING, self._next[ring]
         self._next[ring] += len(buffers)
         for number, (address, length, writable) in enumerate(buffers, first):
@@ -86,7 +86,7 @@ class Frontend:
         return first % ENTRIES
 
     def used(self, ring: int) -> list[tuple[int, int]]:
-        """(head, bytes written) of what the device has given back since the last time."""
+        """Return (head, bytes written) for the chains that the device has returned since the last call."""
         at, found = ring * _RING + 0x800, []
         until = struct.unpack_from("<H", self.memory, at + 2)[0]
         while self._used[ring] < until:

@@ -1,4 +1,4 @@
-"""The clock of a virtual world: threads of the harness take turns, and time goes on when all of them wait."""
+"""The simulation's clock: the harness's threads take turns, and time advances when all of them wait."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def clock():
     made.end()
 
 
-def test_sleep_takes_virtual_time_and_no_other(clock):
+def test_sleep_takes_only_virtual_time(clock):
     begun = time.monotonic()
     clock.sleep(3600)
     assert clock.now() == 3600 and time.monotonic() - begun < 3600
@@ -43,7 +43,7 @@ def test_threads_take_turns_in_the_order_of_their_time(clock):
     assert not any(thread.is_alive() for thread in threads)
 
 
-def test_chance_is_the_seed_s_and_never_the_same_twice(clock):
+def test_random_bytes_come_from_the_seed_and_do_not_repeat(clock):
     drawn = [clock.random_bytes(16, "keys"), clock.random_bytes(16, "keys"), clock.random_bytes(16, "ids")]
     assert len(set(drawn)) == 3 and {len(one) for one in drawn} == {16}
     again, other = VirtualClock(), VirtualClock(seed=1)
@@ -53,7 +53,7 @@ def test_chance_is_the_seed_s_and_never_the_same_twice(clock):
     other.end()
 
 
-def test_whoever_is_notified_goes_on_at_once_and_others_at_their_end(clock):
+def test_a_notified_thread_continues_at_once_and_others_at_their_timeout(clock):
     flag, other = Flag(clock), Flag(clock)
     found = []
     threads = [clock.thread(lambda: found.append((flag.wait(10), clock.now())), "told"),
@@ -65,7 +65,7 @@ def test_whoever_is_notified_goes_on_at_once_and_others_at_their_end(clock):
     assert found == [(True, 1), (False, 5)]
 
 
-def test_a_wait_leaves_nobody_behind_in_the_condition(clock):
+def test_a_wait_leaves_no_waiter_in_the_condition(clock):
     changed = threading.Condition()
     with changed:
         assert not clock.wait(changed, 1)
@@ -91,12 +91,12 @@ def test_what_a_job_raises_is_raised_in_the_main_thread_once(clock):
     assert clock.now() == pytest.approx(10, abs=0.1)
 
 
-def test_when_nothing_will_ever_happen_it_is_told(clock):
+def test_a_deadlock_is_reported(clock):
     with pytest.raises(MachineError, match="nothing is due"):
         Flag(clock).wait()
 
 
-def test_a_thread_that_the_clock_does_not_know_may_not_wait(clock):
+def test_an_unmanaged_thread_may_not_wait(clock):
     found = []
 
     def work():
@@ -107,10 +107,10 @@ def test_a_thread_that_the_clock_does_not_know_may_not_wait(clock):
     stranger = threading.Thread(target=work, name="stranger")
     stranger.start()
     stranger.join()
-    assert "stranger waits in a world that does not know it" in found[0]
+    assert "stranger waits in a simulation that does not manage it" in found[0]
 
 
-def test_the_end_ends_whoever_waits_and_time_stands_still(clock):
+def test_ending_the_simulation_releases_waiters_and_stops_time(clock):
     thread = clock.thread(lambda: clock.sleep(100), "sleeper")
     clock.sleep(1)
     clock.end()
@@ -121,7 +121,7 @@ def test_the_end_ends_whoever_waits_and_time_stands_still(clock):
     clock.end()
 
 
-def test_the_same_threads_have_the_same_course_each_time():
+def test_the_same_threads_give_the_same_trace():
     def course():
         clock, seen = VirtualClock(), []
         flag = Flag(clock)

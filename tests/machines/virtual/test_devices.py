@@ -1,4 +1,4 @@
-"""The devices of virtual machines, with a guest's end of vhost-user that the test imitates."""
+"""The devices of simulated machines, driven by a fake guest through vhost-user."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ MAC, OTHER = "52:54:00:00:00:01", "52:54:00:00:00:02"
 
 
 class Listener(Port):
-    """Something else at the switch."""
+    """Another port on the switch."""
 
     def __init__(self, mac):
         super().__init__("listener")
         self.mac = bytes.fromhex(mac.replace(":", ""))
-        self.feed = []
+        self.received = []
 
     def deliver(self, frame):
-        self.feed.append(frame)
+        self.received.append(frame)
 
 
 def frame(source, target, body=b"hello"):
@@ -50,7 +50,7 @@ def guest(disk):
 
 
 def request(guest, kind, sector, data=b"", length=0):
-    """One request to the disk, done; (its status, what was read)."""
+    """Run one disk request. Return its status and the data that was read."""
     guest.put(guest.at(0), struct.pack("<IIQ", kind, 0, sector))
     guest.put(guest.at(1), data)
     guest.put(guest.at(4), b"\xff")
@@ -127,7 +127,7 @@ def test_a_medium_over_a_file_leaves_the_file_alone(tmp_path):
     assert medium.read(0, 1) == b"b" and path.read_bytes() == b"a" * SECTOR
 
 
-def test_a_machine_that_is_gone_hears_nothing_of_its_requests(guest, disk):
+def test_requests_of_a_powered_off_machine_are_dropped(guest, disk):
     guest.put(guest.at(0), struct.pack("<IIQ", 1, 0, 0))
     guest.offer(0, (guest.at(0), 16, False), (guest.at(1), SECTOR, False), (guest.at(4), 1, True))
     disk.unplug()
@@ -135,7 +135,7 @@ def test_a_machine_that_is_gone_hears_nothing_of_its_requests(guest, disk):
     assert not guest.used(0) and disk.lose_cache() == (0, 0)
 
 
-def test_a_request_that_no_kernel_sends_is_told(guest):
+def test_an_unknown_request_is_an_error(guest):
     with pytest.raises(MachineError, match="no such kernel sends: 77"):
         guest.tell(77, b"")
 
@@ -150,7 +150,7 @@ def test_a_frame_goes_from_a_guest_to_the_switch_and_back(calendar, tmp_path):
     guest.put(guest.at(0), NO_HEADER + sent)
     guest.offer(1, (guest.at(0), 12 + len(sent), False))
     calendar.run_until(1_000_000)
-    assert [one.data for one in other.feed] == [sent] and guest.used(1) == [(0, 0)]
+    assert [one.data for one in other.received] == [sent] and guest.used(1) == [(0, 0)]
     back = frame(OTHER, MAC, b"y" * 600)
     for number in (1, 2):  # it needs two buffers
         guest.offer(0, (guest.at(number), 512, True))
@@ -163,7 +163,7 @@ def test_a_frame_goes_from_a_guest_to_the_switch_and_back(calendar, tmp_path):
     guest.close()
 
 
-def test_what_a_guest_sends_ahead_of_the_world_is_lost_if_its_power_goes_before(calendar, tmp_path):
+def test_a_frame_sent_ahead_of_the_calendar_is_lost_in_an_earlier_power_cut(calendar, tmp_path):
     switch, seen = Switch(calendar, "lan"), []
     switch.taps.append(lambda port, sent: seen.append(calendar.now))
     card = NetworkCard(calendar, "node-1.lan", tmp_path / "card", switch, MAC)
@@ -184,13 +184,13 @@ def test_a_machine_that_has_not_run_since_its_interrupt_gets_no_other_one(guest,
     place = SimpleNamespace(runs=7)
     with monkeypatch.context() as patch:
         patch.setattr(disk.calendar, "machines", {disk.machine: place})
-        patch.setattr(disk.calendar, "meet", lambda number, tell: tell())
+        patch.setattr(disk.calendar, "send_interrupt", lambda number, tell: tell())
         for place.runs in (7, 7, 8, 8):
             disk.call(0)
     assert len(guest.calls) == 2
 
 
-def test_what_a_guest_asked_before_its_kernel_ended_is_done_whenever_that_is_heard(guest, disk):
+def test_a_request_before_the_kernels_exit_completes_whenever_the_exit_is_seen(guest, disk):
     guest.put(guest.at(0), struct.pack("<IIQ", 1, 0, 0))
     guest.offer(0, (guest.at(0), 16, False), (guest.at(1), SECTOR, False), (guest.at(4), 1, True))
     guest.socket.close()
@@ -212,7 +212,7 @@ def test_a_frame_waits_until_the_guest_has_room(calendar, tmp_path):
     guest.close()
 
 
-def test_a_pulled_cable_is_told_to_the_guest_and_carries_nothing(calendar, tmp_path):
+def test_a_cut_cable_is_reported_to_the_guest_and_carries_nothing(calendar, tmp_path):
     switch = Switch(calendar, "lan")
     card = NetworkCard(calendar, "node-1.lan", tmp_path / "card", switch, MAC)
     other = Listener(OTHER)
@@ -227,7 +227,7 @@ def test_a_pulled_cable_is_told_to_the_guest_and_carries_nothing(calendar, tmp_p
     guest.offer(0, (guest.at(1), 512, True))
     card.deliver(Frame(frame(OTHER, MAC)))
     calendar.run_until(1_000_000)
-    assert not other.feed and not guest.used(0)
+    assert not other.received and not guest.used(0)
     calendar.run_until(CARRIER_DELAY)
     news = [kind for kind, _ in guest.calls if kind == 2]
     assert len(news) == 1 and card.config()[6:] == b"\0\0"
@@ -242,7 +242,7 @@ def test_a_pulled_cable_is_told_to_the_guest_and_carries_nothing(calendar, tmp_p
     card.close()
 
 
-def test_a_byte_that_differs_on_a_line_shows_though_it_takes_no_longer(calendar, tmp_path):
+def test_a_different_console_byte_changes_the_traffic_checksum(calendar, tmp_path):
     console = Console(calendar, "node-1.agent", tmp_path / "console", print)
     guest = Frontend(console, 2)
 

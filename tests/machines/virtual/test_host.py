@@ -1,4 +1,4 @@
-"""The world's own hosts: two of them talk, one as the client, one as the test's server."""
+"""The simulated IP stack: one host is the client, and another is the test's server."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def lan(calendar):
 
 
 class Server:
-    """The other end of one TCP connection, as dumb as can be: it answers what it is told to."""
+    """A minimal server side of one TCP connection. It replies only as the test directs."""
 
     def __init__(self, host, address=SERVER, port=80, answers=True):
         self.host, self.address, self.got, self.segments = host, address, b"", []
@@ -61,7 +61,7 @@ class Server:
             self.reply(0x18, b"answer")
 
 
-def test_a_datagram_arrives_after_the_neighbour_was_asked_for(lan, calendar):
+def test_a_datagram_arrives_after_arp_resolution(lan, calendar):
     _, server, client = lan
     heard = []
     server.listen(SERVER, 623, lambda *what: heard.append(what))
@@ -75,7 +75,7 @@ def test_a_datagram_arrives_after_the_neighbour_was_asked_for(lan, calendar):
     assert len(heard) == 1
 
 
-def test_a_broken_datagram_is_not_believed(lan, calendar):
+def test_a_corrupt_datagram_is_dropped(lan, calendar):
     switch, server, client = lan
     heard = []
     server.listen(SERVER, 623, lambda *what: heard.append(what))
@@ -99,7 +99,7 @@ def test_a_moved_address_is_found_by_its_announcement_and_without_one(lan, calen
     other.listen(MOVED, 1, lambda *what: heard.append("new"))
     server.addresses.remove(MOVED)
     calendar.run_until(4 * SECOND)
-    # unconfirmed for long: it asks, and believes the old one until it hears better
+    # Once the entry is stale it is probed, but still used until a reply changes it.
     client.send_datagram(CLIENT, 1, MOVED, 1, b"x")
     calendar.run_until(5 * SECOND)
     client.send_datagram(CLIENT, 1, MOVED, 1, b"x")
@@ -107,7 +107,7 @@ def test_a_moved_address_is_found_by_its_announcement_and_without_one(lan, calen
     assert heard == ["old", "new"]
 
 
-def test_a_sticky_host_believes_only_what_it_hears(calendar):
+def test_a_sticky_host_changes_its_entry_only_on_an_announcement(calendar):
     switch = Switch(calendar, "lan")
     router = Host(calendar, switch, "52:54:00:00:00:02", [CLIENT], sticky=True)
     first = Host(calendar, switch, "52:54:00:00:00:01", [SERVER, MOVED])
@@ -131,7 +131,7 @@ def test_a_sticky_host_believes_only_what_it_hears(calendar):
     assert len(heard) == 1
 
 
-def test_who_is_not_there_is_asked_for_three_times_and_then_given_up(lan, calendar):
+def test_an_absent_neighbour_is_probed_three_times_and_then_dropped(lan, calendar):
     switch, _, client = lan
     asked = []
     switch.taps.append(lambda port, frame: asked.append(calendar.now) if frame.ethertype == 0x0806 else None)
@@ -153,7 +153,7 @@ def test_a_ping_is_answered(lan, calendar):
     assert len(seen) == 1 and seen[0][0] == 0 and seen[0][4:12] == b"abcdefgh" and not checksum(seen[0][:12])
 
 
-def test_a_connection_asks_and_is_answered(lan, calendar):
+def test_a_connection_carries_a_request_and_its_reply(lan, calendar):
     _, host, client = lan
     server = Server(host)
     changes = []
@@ -172,7 +172,7 @@ def test_a_connection_asks_and_is_answered(lan, calendar):
     assert server.segments[-1][1] & 4 and not client.segments
 
 
-def test_what_is_lost_is_sent_again_after_its_time(lan, calendar):
+def test_lost_segments_are_retransmitted_after_their_timeout(lan, calendar):
     switch, host, client = lan
     server = Server(host)
     client.neighbours.clear()
@@ -190,7 +190,7 @@ def test_what_is_lost_is_sent_again_after_its_time(lan, calendar):
     assert server.got == b"question" and one.received == b"answer"
 
 
-def test_what_comes_twice_is_taken_once_and_the_end_is_told(lan, calendar):
+def test_duplicates_are_ignored_and_the_end_is_reported(lan, calendar):
     _, host, client = lan
     server = Server(host)
     one = Connection(client, SERVER, 80, lambda: None)
@@ -206,7 +206,7 @@ def test_what_comes_twice_is_taken_once_and_the_end_is_told(lan, calendar):
 
 @pytest.mark.parametrize(("flags", "first", "code"), [(0x14, True, errno.ECONNREFUSED),
                                                       (0x04, False, errno.ECONNRESET)])
-def test_a_refusal_and_a_reset_are_told(lan, calendar, flags, first, code):
+def test_a_refusal_and_a_reset_are_reported(lan, calendar, flags, first, code):
     _, host, client = lan
     server = Server(host, answers=not first)
     one = Connection(client, SERVER, 80, lambda: None)
@@ -218,8 +218,8 @@ def test_a_refusal_and_a_reset_are_told(lan, calendar, flags, first, code):
         one.send(b"x")
 
 
-def test_who_answers_a_client_that_gave_up_is_told_so(lan, calendar):
-    """Seen: 250 questions of clients that had gone were waited for, and PostgreSQL let nobody in for 7 s."""
+def test_a_reply_to_an_abandoned_connection_is_reset(lan, calendar):
+    """Regression: PostgreSQL waited for 250 abandoned connections, and accepted no client for 7 s."""
     switch, host, client = lan
     server = Server(host)
     switch.add(Rule("slow", frozenset((host.mac,)), match=lambda frame: frame.ethertype == 0x0800, delay=SECOND))
@@ -230,14 +230,14 @@ def test_who_answers_a_client_that_gave_up_is_told_so(lan, calendar):
     assert [flags for _, flags, _ in server.segments] == [SYN, RST]
 
 
-def test_a_question_to_a_closed_port_is_refused(lan, calendar):
+def test_a_connection_to_a_closed_port_is_refused(lan, calendar):
     _, _, client = lan
     one = Connection(client, SERVER, 80, lambda: None)
     calendar.run_until(SECOND)
     assert one.error == errno.ECONNREFUSED
 
 
-def test_nobody_there_is_given_up_in_the_end(lan, calendar):
+def test_a_connection_to_an_absent_host_times_out(lan, calendar):
     _, host, client = lan
     Server(host, answers=False)
     one = Connection(client, SERVER, 80, lambda: None)

@@ -1,5 +1,5 @@
-"""Real kernels in a virtual world: two guests that ping each other, twice the same. Needs the guest image and the built
-kernel (``fenceline kernel build``)."""
+"""Real kernels in virtual time. These tests need the guest image and the compiled kernel (``fenceline kernel build``).
+"""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def folder():
 
 
 class World:
-    """Two guests at a switch; ``said`` is what the first one's script says, with its time."""
+    """Two guests on a switch. ``said`` has the output of the first guest's script, with its time."""
 
     def __init__(self, folder: Path, script: str, seed: int = 1, work: WorkCosts = PROFILES["free"],
                  cpus: list[int] | None = None) -> None:
@@ -91,7 +91,7 @@ class World:
         self.calendar.close()
 
 
-def test_two_guests_talk_and_do_so_twice_in_the_same_course(folder):
+def test_two_guests_communicate_with_the_same_trace_each_time(folder):
     def course(name):
         world = World(folder / name, "sleep 2; ping -c 10 -i 0.5 10.0.0.2; date +%s; echo the end\n")
         try:
@@ -107,7 +107,7 @@ def test_two_guests_talk_and_do_so_twice_in_the_same_course(folder):
     assert course("b") == (steps, digest, said)
 
 
-def test_what_was_flushed_outlives_a_power_cut_and_what_was_not_does_not(folder):
+def test_only_flushed_data_survives_a_power_cut(folder):
     script = ("if [ -e /root/kept ]; then ls /root/kept /root/lost; echo looked; else "
               "echo a >/root/kept; sync; sleep 1; echo b >/root/lost; echo written; fi\n")
     world = World(folder / "a", script)
@@ -124,9 +124,8 @@ def test_what_was_flushed_outlives_a_power_cut_and_what_was_not_does_not(folder)
         world.close()
 
 
-def test_a_machine_that_was_paused_while_it_worked_goes_on_with_what_was_due_meanwhile(folder):
-    """In the middle of a system call, in an interrupt, with timers that are long over: its kernel once took that for a
-    BUG."""
+def test_a_machine_paused_while_busy_resumes_with_its_overdue_timers(folder):
+    """Regression: a pause in a system call or an interrupt, with long overdue timers, made the kernel report a BUG."""
     world = World(folder / "a", "(sleep 1; echo woke) & for n in 1 2 3; do dd if=/proc/kallsyms bs=64 of=/dev/null; "
                                 "done 2>/dev/null; wait; echo the end\n")
     try:
@@ -143,7 +142,7 @@ def test_a_machine_that_was_paused_while_it_worked_goes_on_with_what_was_due_mea
         world.close()
 
 
-# a second after the start, when nobody else has work there
+# A second after the start, when the guest is otherwise idle.
 _CALLS = "sleep 1; dd if=/dev/zero of=/dev/null bs=1 count=1000 2>&1 | tail -1\n"
 _FORKS = "sleep 1; B=$(date +%s%N); for n in 1 2 3 4 5 6 7 8 9 10; do (:); done; echo forks $(($(date +%s%N) - B)) ns\n"
 
@@ -155,7 +154,7 @@ def _seconds(world: World) -> float:
 def test_work_takes_what_it_costs_and_more_on_a_slow_machine(folder):
     world = World(folder / "a", f"{_CALLS}echo now; read line </dev/hvc0; {_CALLS}echo the end\n")
     try:
-        # dd has some calls of its own beside them, more or fewer by its release
+        # dd makes a few more calls of its own, depending on its version.
         world.until("now", 30)
         assert _seconds(world) == pytest.approx(2000 * PROFILES["free"].syscall / 1e9, rel=0.1)
         one = world.kernels[0]
@@ -176,11 +175,11 @@ def test_a_fork_has_its_price(folder):
         finally:
             world.close()
     free = took("a", PROFILES["free"])
-    # ten, and that of the last look at the time
+    # Ten forks, and one for the final reading of the time.
     assert took("b", replace(PROFILES["free"], fork=3_000_000)) - free == pytest.approx(33_000_000, rel=0.05)
 
 
-def test_the_processor_s_counter_is_the_world_s(folder):
+def test_the_time_stamp_counter_follows_virtual_time(folder):
     # rdtsc; shl rdx, 32; or rax, rdx; ret
     script = """python3 - <<'END'
 import ctypes, mmap, time
@@ -205,7 +204,7 @@ END
     assert counted("b") == (first, passed)
 
 
-def test_memory_that_is_locked_is_zeros_and_takes_none_of_the_host_s(folder):
+def test_locked_zero_pages_take_no_host_memory(folder):
     script = """python3 -u - <<'END'
 import ctypes, mmap, time
 used = b"x" * (20 << 20)
@@ -231,7 +230,7 @@ END
         world.close()
 
 
-def test_two_that_poll_share_the_cpu_though_somebody_has_yielded_it_often(folder):
+def test_two_polling_processes_share_the_cpu_after_many_yields(folder):
     """Found by chaos: the scheduler's clock stood still for 80 s, and pacemaker-based kept the CPU from nginx."""
     script = """python3 - <<'END'
 import os, time
@@ -259,7 +258,7 @@ echo the end
         world.close()
 
 
-def test_guests_side_by_side_take_the_same_course_on_one_cpu_as_on_two(folder):
+def test_parallel_guests_have_the_same_trace_on_one_cpu_as_on_two(folder):
     def course(name, cpus):
         world = World(folder / name, "sleep 2; ping -c 100 -i 0.01 10.0.0.2; echo the end\n", cpus=cpus)
         try:

@@ -1,4 +1,4 @@
-"""Faults of packets in a virtual world: what its switches are told, and what becomes of frames then."""
+"""Packet faults in the simulation: the rules that they create, and their effect on frames."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import make_fault
-from fenceline.faults.vip import FOREIGN_MAC
+from fenceline.faults.network.vip import FOREIGN_MAC
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.packets import Drop, Packets, Shaping
 from fenceline.machines.network.sockets import ArpFrames
@@ -19,14 +19,14 @@ from fenceline.machines.virtual.network.frames import HEADER, Frame
 from fenceline.machines.virtual.network.sockets import VirtualPoller
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from tests.machines.virtual.test_world import Card
+from tests.machines.virtual.test_simulation import Card
 
 MS = 1_000_000
 MINE = b"\x88\xb6"
 
 
 class Faults:
-    """Nobody else's; and to be referred to weakly."""
+    """A private stub that can be weakly referenced."""
 
 
 @pytest.fixture
@@ -45,7 +45,7 @@ def fabric(clock):
 def cards(fabric):
     found = [Card(fabric, node, "service") for node in ("rs-01", "rs-02")]
     for card in found:
-        fabric.switches["service"]._where[card.mac] = card
+        fabric.switches["service"]._port_by_mac[card.mac] = card
     return found
 
 
@@ -56,7 +56,7 @@ def cluster(fabric, clock):
 
 
 def sent(clock, cards, number=400, every=0.005):
-    """How late (ms) each of ``number`` frames from the first card came to the second, in the order of their coming."""
+    """Send ``number`` frames from the first card to the second. Return their delays in ms, in order of arrival."""
     begun, late = {}, []
     one, other = cards
     arrive = other.deliver
@@ -97,11 +97,11 @@ def test_duplicates_reordering_and_corruption(fabric, cards, clock):
     assert 80 < sum(late < 1 for _, late in sent(clock, cards)) < 160
     fabric.unshape("rs-02", "service", "netem")
     fabric.shape("rs-02", "service", Shaping(corrupted=50))
-    cards[1].feed.clear()
+    cards[1].received.clear()
     for _ in range(100):
         cards[0].say(cards[1].mac, MINE + bytes(100))
     clock.sleep(1)
-    assert 25 < sum(any(data[16:]) for data in cards[1].feed) < 75
+    assert 25 < sum(any(data[16:]) for data in cards[1].received) < 75
 
 
 def test_losses_come_in_a_row(fabric, cards, clock):
@@ -111,13 +111,13 @@ def test_losses_come_in_a_row(fabric, cards, clock):
     assert 0.12 < 1 - len(came) / 2000 < 0.28 and 3 < mean(gaps) < 7
 
 
-def test_what_is_held_comes_together(fabric, cards, clock):
+def test_held_frames_arrive_together(fabric, cards, clock):
     fabric.shape("rs-02", "service", Shaping(period=0.4))
     times = [late for _, late in sent(clock, cards)]
     assert len(times) == 400 and mean(times) == pytest.approx(200, abs=15) and 100 < pstdev(times) < 130
 
 
-def test_a_rate_is_what_passes_of_a_flood(fabric, cards, cluster):
+def test_a_rate_limits_a_flood(fabric, cards, cluster):
     fault = make_fault("rate-limit", node="rs-02", network="service", kbit=800)
     with pytest.raises(FaultError, match="not confirmed: 84000 of 84000 bytes passed in 0.4 s"):
         fault.confirm(cluster, 0)
@@ -127,12 +127,12 @@ def test_a_rate_is_what_passes_of_a_flood(fabric, cards, cluster):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
     fault.heal(cluster)
-    cluster.clock.sleep(1)  # what waits is delivered yet
+    cluster.clock.sleep(1)  # deliver the queued frames
     assert fault.confirm_healed(cluster)["passed_bytes_s"] == 210_000
 
 
 def test_one_kind_is_dropped_at_the_entry_and_counted_once(fabric, cards, clock):
-    fabric.drop("kind", [Drop(Packets("arp"), [("rs-01", "service"), ("rs-02", "service")])])
+    fabric.drop_packets("kind", [Drop(Packets("arp"), [("rs-01", "service"), ("rs-02", "service")])])
     assert fabric.has_rules("kind") and fabric.drop_counts("kind") == (0, 0)
     heard = fabric.frames("service", ArpFrames())
     assert not fabric.answers_arp("rs-01", "service", 0.35)
@@ -146,21 +146,21 @@ def test_one_kind_is_dropped_at_the_entry_and_counted_once(fabric, cards, clock)
     assert fabric.answers_arp("rs-01", "service", 0.5) and not fabric.has_rules("kind")
 
 
-def test_a_share_is_dropped_of_whoever_sends(fabric, cards, clock):
-    fabric.drop("share", [Drop(Packets())], percent=30)
+def test_a_share_is_dropped_from_any_sender(fabric, cards, clock):
+    fabric.drop_packets("share", [Drop(Packets())], percent=30)
     fabric.flood("rs-01", "service", 100_000, 1.0, 100)
     seen, dropped = fabric.drop_counts("share")
     assert seen == 1000 and 230 < dropped < 370
 
 
-def test_the_length_of_what_a_card_is_to_cut_is_that_of_its_parts():
+def test_the_length_of_an_offloaded_packet_is_that_of_its_segments():
     header = HEADER.pack(1, 1, 54, 1448, 34, 16, 0)
     whole, cut = Frame(bytes(9014)), Frame(bytes(9014), header)
     assert whole.packet_length == 9000 and cut.packet_length == 1488
     assert Frame(bytes(300), header).packet_length == 286
 
 
-def test_a_stranger_answers_for_an_address_until_he_leaves(fabric, cards, cluster, clock):
+def test_an_external_host_answers_for_an_address_until_it_is_unplugged(fabric, cards, cluster, clock):
     service, settings = next(iter(cluster.topology.services.items()))
     vip, fault = settings.vip.address, make_fault("vip-stranger", service=service)
     wire = fabric.frames("service", ArpFrames())
@@ -170,7 +170,7 @@ def test_a_stranger_answers_for_an_address_until_he_leaves(fabric, cards, cluste
     cards[0].say(body=bytes.fromhex("08060001080006040001") + cards[0].mac + cards[0].ip + bytes(6) + vip.packed)
     clock.sleep(0.5)
     stranger = bytes.fromhex(FOREIGN_MAC.replace(":", ""))
-    assert any(data[:6] == cards[0].mac and data[6:12] == stranger for data in cards[0].feed)
+    assert any(data[:6] == cards[0].mac and data[6:12] == stranger for data in cards[0].received)
     with pytest.raises(FaultError, match="still there"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
@@ -178,7 +178,7 @@ def test_a_stranger_answers_for_an_address_until_he_leaves(fabric, cards, cluste
     assert fault.confirm_healed(cluster) == {"stranger": "gone"}
 
 
-def test_one_of_our_addresses_is_asked_from_another(fabric, clock):
+def test_one_harness_address_can_reach_another(fabric, clock):
     host = fabric.hosts["management"]
     ours, other = host.addresses[:2]
     with fabric.udp_socket(other, 161) as unit, fabric.udp_socket(ours, 0) as sock:

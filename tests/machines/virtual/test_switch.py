@@ -1,4 +1,4 @@
-"""The switch of a virtual network and its packet faults; frames between ports that the test makes."""
+"""The simulated switch and its packet faults, with frames between fake ports."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ EVERYBODY = b"\xff" * 6
 class Card(Port):
     def __init__(self, calendar, mac):
         super().__init__(mac.hex())
-        self.mac, self.feed, self._calendar = mac, [], calendar
+        self.mac, self.received, self._calendar = mac, [], calendar
 
     def deliver(self, frame):
-        self.feed.append((self._calendar.now, frame.data))
+        self.received.append((self._calendar.now, frame.data))
 
 
 @pytest.fixture
@@ -42,18 +42,18 @@ def frame(source, target, body=bytes(86)):
 
 
 def heard(card):
-    return [data[14:] for _, data in card.feed]
+    return [data[14:] for _, data in card.received]
 
 
 def test_a_frame_to_an_unknown_card_reaches_all_and_one_to_a_known_card_only_that(lan, calendar):
     switch, a, b, c = lan
-    switch._where.clear()
+    switch._port_by_mac.clear()
     switch.send(a, frame(A, B))
     calendar.run_until(10**6)
-    assert len(b.feed) == len(c.feed) == 1 and not a.feed
+    assert len(b.received) == len(c.received) == 1 and not a.received
     switch.send(b, frame(B, A))
     calendar.run_until(2 * 10**6)
-    assert len(a.feed) == 1 and len(c.feed) == 1
+    assert len(a.received) == 1 and len(c.received) == 1
 
 
 def test_a_frame_takes_its_latency_and_its_length(lan, calendar):
@@ -61,7 +61,7 @@ def test_a_frame_takes_its_latency_and_its_length(lan, calendar):
     switch.send(a, frame(A, EVERYBODY))
     switch.send(a, frame(A, EVERYBODY))  # the cable carries one at a time
     calendar.run_until(10**6)
-    assert [when for when, _ in b.feed] == [LATENCY + 100 * NS_PER_BYTE, LATENCY + 200 * NS_PER_BYTE]
+    assert [when for when, _ in b.received] == [LATENCY + 100 * NS_PER_BYTE, LATENCY + 200 * NS_PER_BYTE]
 
 
 def test_a_seed_has_its_own_jitter_and_no_frame_overtakes_another(calendar):
@@ -74,7 +74,7 @@ def test_a_seed_has_its_own_jitter_and_no_frame_overtakes_another(calendar):
             switch.send(a, frame(A, B, bytes([number])))
         calendar.run_until(calendar.now + 10**9)
         assert heard(b) == [bytes([number]) for number in range(50)]
-        return [when - begun for when, _ in b.feed]
+        return [when - begun for when, _ in b.received]
     assert arrivals(1) == arrivals(1) != arrivals(2)
     assert min(arrivals(1)) > LATENCY
     assert max(arrivals(1)) <= LATENCY + 20_000 + 50 * 15 * NS_PER_BYTE  # the cable is as fast as without
@@ -85,7 +85,7 @@ def test_a_pulled_cable_sends_nothing(lan, calendar):
     a.is_up = False
     switch.send(a, frame(A, EVERYBODY))
     calendar.run_until(10**6)
-    assert not b.feed
+    assert not b.received
 
 
 def test_a_cut_is_one_way_and_ends_with_its_rule(lan, calendar):
@@ -94,11 +94,11 @@ def test_a_cut_is_one_way_and_ends_with_its_rule(lan, calendar):
     switch.send(a, frame(A, EVERYBODY))
     switch.send(b, frame(B, EVERYBODY))
     calendar.run_until(10**6)
-    assert not b.feed and len(c.feed) == 2 and len(a.feed) == 1
+    assert not b.received and len(c.received) == 2 and len(a.received) == 1
     switch.remove("cut")
     switch.send(a, frame(A, B))
     calendar.run_until(2 * 10**6)
-    assert len(b.feed) == 1
+    assert len(b.received) == 1
 
 
 def test_a_rule_for_one_kind_of_packet_leaves_others_alone(lan, calendar):
@@ -109,7 +109,7 @@ def test_a_rule_for_one_kind_of_packet_leaves_others_alone(lan, calendar):
     switch.send(a, packet)
     switch.send(a, frame(A, B))
     calendar.run_until(10**6)
-    assert len(b.feed) == 1 and switch.rules[0].lost == 1
+    assert len(b.received) == 1 and switch.rules[0].lost == 1
 
 
 def test_loss_is_from_the_seed_and_near_its_share(calendar):
@@ -134,10 +134,10 @@ def test_delay_jitter_and_reordering(lan, calendar):
     for _ in range(50):
         switch.send(a, frame(A, B))
     calendar.run_until(10**9)
-    times = [when for when, _ in b.feed]
+    times = [when for when, _ in b.received]
     assert len(times) == 50 and min(times) >= 9 * 10**6 and max(times) < 12 * 10**6
     switch.add(Rule("slow", delay=10**8, reorder=0.5))
-    b.feed.clear()
+    b.received.clear()
     for number in range(50):
         switch.send(a, frame(A, B, number.to_bytes(1, "big")))
     calendar.run_until(2 * 10**9)
@@ -152,7 +152,7 @@ def test_duplicates_and_corruption(lan, calendar):
     assert heard(b) == [b"x" * 50] * 2
     switch.remove("twice")
     switch.add(Rule("noise", corrupt=1))
-    b.feed.clear()
+    b.received.clear()
     switch.send(a, frame(A, B, b"x" * 50))
     calendar.run_until(2 * 10**6)
     (got,) = heard(b)
@@ -165,24 +165,24 @@ def test_a_rate_spreads_frames_and_drops_what_would_wait_too_long(lan, calendar)
     for _ in range(20):
         switch.send(a, frame(A, B))  # 1 ms each
     calendar.run_until(10**9)
-    assert len(b.feed) == 6 and switch.rules[0].lost == 14
-    assert b.feed[1][0] - b.feed[0][0] >= 10**6
+    assert len(b.received) == 6 and switch.rules[0].lost == 14
+    assert b.received[1][0] - b.received[0][0] >= 10**6
 
 
-def test_what_is_held_is_delivered_late_and_in_order(lan, calendar):
+def test_held_frames_are_delivered_late_and_in_order(lan, calendar):
     switch, a, b, _ = lan
     rule = Rule("hold", holds=True)
     switch.add(rule)
     for number in range(5):
         switch.send(a, frame(A, B, bytes([number])))
     calendar.run_until(10**9)
-    assert not b.feed
+    assert not b.received
     switch.release(rule)
     calendar.run_until(2 * 10**9)
     assert heard(b) == [bytes([number]) for number in range(5)]
 
 
-def test_a_checksum_that_was_left_to_the_card_is_filled_in():
+def test_an_offloaded_checksum_is_filled_in():
     # checksum over the bytes from 14 on, stored at 14 + 6
     left = Frame(B + A + b"\x08\x00" + bytes.fromhex("0102030405060000"), HEADER.pack(1, 0, 0, 0, 14, 6, 0))
     done = left.with_checksum()
@@ -190,7 +190,7 @@ def test_a_checksum_that_was_left_to_the_card_is_filled_in():
     assert done.with_checksum() is done
 
 
-def test_a_network_between_two_sites_takes_what_its_line_says():
+def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
     topology = load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"line": {
         "latency": "15ms", "jitter": 0, "bandwidth": "8Mbit"}}}}, "the test")
     clock = VirtualClock()
@@ -203,7 +203,7 @@ def test_a_network_between_two_sites_takes_what_its_line_says():
         clock.sleep(1)
     finally:
         clock.end()
-    assert [when for when, _ in b.feed] == [15_000_000 + 100_000]  # 100 bytes, a microsecond each
+    assert [when for when, _ in b.received] == [15_000_000 + 100_000]  # 100 bytes, a microsecond each
     assert (switches["service"].latency, switches["service"].ns_per_byte) == (LATENCY, NS_PER_BYTE)
     assert parse_topology(yaml.safe_load(dump_topology(topology)), "it") == topology
     with pytest.raises(HostError, match=r"networks\.heartbeat\.line: only a network in virtual time"):

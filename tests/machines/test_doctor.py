@@ -1,4 +1,4 @@
-"""``fenceline doctor``: a host on which all is well, and for each check one on which it is not."""
+"""``fenceline doctor``: one host that passes all checks, and for each check a host that fails it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ KERNEL = VirtualKernel(Path("/cache/kernels/7.2-k/linux"), "7.2", "k")
 
 
 class FakeHost(HostInfo):
-    """A host with everything, except what ``changes`` says."""
+    """A host that meets all requirements, except for ``changes``."""
 
     def __init__(self, **changes: object) -> None:
         values = {
@@ -106,7 +106,7 @@ def folders(monkeypatch):
     monkeypatch.setenv("FENCELINE_CACHE", "/cache")
     monkeypatch.setenv("FENCELINE_STATE", "/state")
     monkeypatch.setattr(checks.tempfile, "gettempdir", lambda: "/tmp")
-    # what the drivers themselves look for
+    # The drivers look for these themselves.
     monkeypatch.setattr(libvirt_checks, "kvm_usable", lambda image: FakeHost.last.values["kvm"])
     monkeypatch.setattr(virtual_checks, "find_kernel", lambda: FakeHost.last.values["kernel"])
 
@@ -120,9 +120,9 @@ def test_a_good_host_is_ready_with_all_drivers():
 
 
 @pytest.mark.parametrize("euid", [1000, 0])
-def test_who_has_no_rights_is_ready_where_the_host_lets_him(euid):
+def test_an_ordinary_user_is_ready_if_the_host_supports_rootless_mode(euid):
     found = examine(FakeHost(euid=euid, capabilities=0))
-    assert found.is_ready and "not needed: clusters are made in user namespaces" in format_report(found)
+    assert found.is_ready and "not needed: UML clusters run in user namespaces" in format_report(found)
 
 
 def programs(*missing: str) -> dict:
@@ -144,7 +144,7 @@ RED = [
     ("nft", programs("nft"), "missing", "", "apt-get install nftables", NONE),
     ("ipmitool", programs("ipmitool"), "missing", "", "apt-get install ipmitool", NONE),
     ("ssh", programs("ssh"), "missing", "", "apt-get install openssh-client", NONE),
-    # the image is there: what builds it is not needed
+    # The image exists, so the build tools are not needed.
     ("mmdebstrap", programs("mmdebstrap"), "missing", "", "apt-get install mmdebstrap", BOTH),
     ("mkfs.ext4", programs("mkfs.ext4"), "missing", "", "apt-get install e2fsprogs", BOTH),
     ("patchelf", programs("patchelf"), "missing", "", "apt-get install patchelf", BOTH),
@@ -165,7 +165,7 @@ RED = [
     ("qemu-img", programs("qemu-img"), "missing", "", "apt-get install qemu-utils", UML),
     ("KVM", {"kvm_device": False}, "note", "no /dev/kvm", "", TCG),
     ("KVM", {"kvm": (False, "does not boot")}, "note", "does not boot", "", TCG),
-    ("KVM", {"image": None}, "note", "when the image is there", "", TCG),
+    ("KVM", {"image": None}, "note", "once the guest image is built", "", TCG),
     ("virtual kernel", {"kernel": None}, "missing", "compiled once", "fenceline kernel build", REAL),
     ("virtual kernel", {"kernel": None, **programs("bison", "bc")}, "missing", "what compiles it is not there",
      "apt-get install bc bison; then: fenceline kernel build", REAL),
@@ -189,7 +189,7 @@ RED = [
     ("temporary folder", {"free": {"/tmp": 1000}}, "missing", "1.0 GiB needed", "TMPDIR", NONE),
     ("state folder", {"free": {"/state": -1}}, "missing", "can't be written", "FENCELINE_STATE", NONE),
     ("sandbox", {"sandbox": "apt-get install bubblewrap"}, "missing", "refused", "--no-sandbox", NONE),
-    ("memory", {"memory": GIB}, "missing", "1.0 GiB available", "end other programs", NONE),
+    ("memory", {"memory": GIB}, "missing", "1.0 GiB available", "stop other programs", NONE),
     ("memory", {"memory": 2 * GIB}, "note", "enough for two nodes", "", BOTH),
     ("cores", {"cores": 1}, "note", "one core", "", BOTH),
     ("python packages", {"requirements": None}, "missing", "not installed", "pip install", NONE),
@@ -209,7 +209,7 @@ RED = [
 
 
 @pytest.mark.parametrize(("name", "changes", "state", "text", "fix", "drivers"), RED)
-def test_what_is_missing_is_said_with_the_way_out(name, changes, state, text, fix, drivers):
+def test_a_missing_requirement_is_reported_with_its_fix(name, changes, state, text, fix, drivers):
     found = examine(FakeHost(**changes))
     check = next(check for check in found.checks if check.name == name)
     assert check.state == state
@@ -222,11 +222,11 @@ def test_what_is_missing_is_said_with_the_way_out(name, changes, state, text, fi
     assert check.text in said and check.fix in said
 
 
-def test_every_check_has_a_red_test():
+def test_every_check_has_a_failing_case():
     assert {red[0] for red in RED} == {check.name for check in examine(FakeHost()).checks}
 
 
-def test_every_missing_thing_has_a_way_out():
+def test_every_missing_requirement_has_a_fix():
     worst = FakeHost(
         euid=1,
         tun="no",
@@ -239,8 +239,8 @@ def test_every_missing_thing_has_a_way_out():
     assert [check for check in examine(worst).checks if check.state is State.MISSING and not check.fix] == []
 
 
-def test_what_is_missing_on_a_bare_host_is_installed_by_bootstrap():
-    """Seen on a bare Debian 13: script/bootstrap was content, and the virtual machines' kernel lacked xz."""
+def test_bootstrap_installs_everything_that_a_bare_host_lacks():
+    """Regression: on a bare Debian 13, script/bootstrap succeeded but the kernel build lacked xz."""
     class BareHost(FakeHost):
         def which(self, program):
             return None
@@ -248,20 +248,20 @@ def test_what_is_missing_on_a_bare_host_is_installed_by_bootstrap():
     bare = examine(BareHost(image=None, kernel=None, kvm_device=False))
     named = missing_packages(bare)
     assert {"bison", "iproute2", "qemu-utils"} <= set(named)
-    assert f"apt-get install {' '.join(named)}\n" in format_report(bare)  # all of it in one line
+    assert f"apt-get install {' '.join(named)}\n" in format_report(bare)  # all packages in one line
     installed = Path(checks.__file__).with_name("packages.txt").read_text().splitlines()
-    assert set(named) - {"apt", "dpkg"} <= set(installed)  # a Debian without these two is none
+    assert set(named) - {"apt", "dpkg"} <= set(installed)  # every Debian has these two
 
 
-def test_the_real_host_is_looked_at_quickly():
+def test_examining_the_real_host_is_quick():
     before = os.times()
-    # without the probe of KVM, which is tried once per boot
+    # Skip the KVM probe, which runs once per boot.
     found = examine(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.check_kvm])
     assert format_report(found)
-    assert sum(os.times()[:4]) - sum(before[:4]) < 3  # s of CPU time: a busy host may let it wait for that
+    assert sum(os.times()[:4]) - sum(before[:4]) < 3  # CPU seconds, since a busy host may stretch real time
 
 
-def test_a_journal_is_dead_only_if_nobody_holds_it(tmp_path, monkeypatch):
+def test_a_journal_is_dead_only_if_it_is_unlocked(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path))
     monkeypatch.setattr("fenceline.machines.doctor.host_info._LOCK_GRACE_S", 0.0)
     folder = tmp_path / "journal"
@@ -272,7 +272,7 @@ def test_a_journal_is_dead_only_if_nobody_holds_it(tmp_path, monkeypatch):
         fcntl.flock(held, fcntl.LOCK_EX)
         assert HostInfo().dead_journals() == ["dead"]
     monkeypatch.setattr("fenceline.machines.doctor.host_info._LOCK_GRACE_S", 60.0)
-    assert HostInfo().dead_journals() == []  # both too young to tell
+    assert HostInfo().dead_journals() == []  # both are too new to judge
 
 
 def test_free_space_is_that_of_the_nearest_folder_that_exists(tmp_path):

@@ -1,4 +1,4 @@
-"""Processes of ours, told apart from strangers."""
+"""Signalling host processes without hitting unrelated ones."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_a_command_whose_name_looks_like_the_fields_after_it(start, tmp_path):
     assert process.start_time(child.pid) >= process.start_time(os.getpid())
 
 
-def test_the_dead_have_no_start_even_as_zombies(start):
+def test_dead_processes_and_zombies_have_no_start_time(start):
     child = start("true")
     assert process.wait_exit(child.pid, PATIENCE)
     assert process.start_time(child.pid) is None  # not waited for yet: a zombie
@@ -60,7 +60,7 @@ def test_the_dead_have_no_start_even_as_zombies(start):
     assert not process.is_same_process(child.pid, 1)
 
 
-#: Two children, then a line.
+#: Starts two children, then prints a line.
 FAMILY = ("sh", "-c", "sleep 100 & sleep 100 & echo ready; wait")
 
 
@@ -76,9 +76,9 @@ def test_a_group_and_its_end(family):
     assert len(process.group_members(leader.pid)) == 3
     process.kill_group(leader.pid)
     assert process.group_members(leader.pid) == []
-    process.kill_group(leader.pid)  # a group of the dead
+    process.kill_group(leader.pid)  # only zombies are left
     leader.wait()
-    process.kill_group(leader.pid)  # none at all
+    process.kill_group(leader.pid)  # the group no longer exists
 
 
 def test_a_stopped_group_ends_too(start):
@@ -100,7 +100,7 @@ print("ready", flush=True)
 """
 
 
-def test_a_group_is_stopped_when_nobody_of_it_executes(start):
+def test_stop_group_returns_when_no_thread_executes(start):
     busy = start(sys.executable, "-c", BUSY, stdout=subprocess.PIPE)
     assert busy.stdout.readline() == b"ready\n"
 
@@ -114,7 +114,7 @@ def test_a_group_is_stopped_when_nobody_of_it_executes(start):
     os.killpg(busy.pid, signal.SIGCONT)
 
 
-def test_a_group_that_can_not_be_stopped_goes_on(family, monkeypatch):
+def test_a_group_that_cannot_be_stopped_is_continued(family, monkeypatch):
     monkeypatch.setattr(process, "_is_executing", lambda pid: True)
     with pytest.raises(MachineError, match=f"group {family.pid} is not stopped 0.05 s after SIGSTOP"):
         process.stop_group(family.pid, timeout_s=0.05)
@@ -122,10 +122,10 @@ def test_a_group_that_can_not_be_stopped_goes_on(family, monkeypatch):
     eventually(lambda: all(process._is_executing(pid) for pid in process.group_members(family.pid)))
 
 
-def test_one_is_killed_only_if_it_is_the_one(start):
+def test_a_process_is_killed_only_if_its_start_time_matches(start):
     child = start("sleep", "100")
     started = process.start_time(child.pid)
-    assert process.kill(child.pid, started + 1) is False  # somebody else's: pids are used again
+    assert process.kill(child.pid, started + 1) is False  # as if the pid had been reused
     assert process.kill(child.pid, None) is False
     assert child.poll() is None
     assert process.kill(child.pid, started) is True
@@ -140,14 +140,14 @@ def test_all_are_killed_until_there_are_none(family):
     assert process.kill_all(list) == []
 
 
-def test_who_got_the_number_of_one_that_ended_is_not_killed(start):
+def test_a_process_that_reused_a_listed_pid_is_not_killed(start):
     mine, stranger = start("sleep", "100"), start("sleep", "100")
-    lists = iter([[mine.pid, stranger.pid], [mine.pid], []])  # the stranger's number was on the list a moment ago
+    lists = iter([[mine.pid, stranger.pid], [mine.pid], []])  # the unrelated process's pid was listed a moment ago
     assert process.kill_all(lambda: next(lists)) == [mine.pid]
     assert mine.wait(PATIENCE) == -signal.SIGKILL and stranger.poll() is None
 
 
-def test_all_that_survive_are_an_error(start, monkeypatch):
+def test_survivors_are_an_error(start, monkeypatch):
     child = start("sleep", "100")
     monkeypatch.setattr(process.signal, "pidfd_send_signal", lambda fd, number: None)
     monkeypatch.setattr(process, "_wait_for_pidfd", lambda fd, within: False)
@@ -156,7 +156,7 @@ def test_all_that_survive_are_an_error(start, monkeypatch):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to go before others")
-def test_what_a_hurried_thread_starts_is_not_hurried(start):
+def test_children_of_a_high_priority_thread_get_normal_priority(start):
     nice, seen = os.getpriority(os.PRIO_PROCESS, os.getpid()), []
 
     def hurried():
@@ -170,7 +170,7 @@ def test_what_a_hurried_thread_starts_is_not_hurried(start):
     thread.start()
     thread.join()
     assert seen == [-15, nice, -15]
-    with process.ordinary_priority():  # of who is no other than usual, nothing changes
+    with process.ordinary_priority():  # no change for a thread with normal priority
         assert os.getpriority(os.PRIO_PROCESS, threading.get_native_id()) == nice
 
 
@@ -230,7 +230,7 @@ assert other.wait() == 1, "what runs something else is left to who started it"
 """
 
 
-def test_what_a_child_leaves_behind_is_ours_to_reap():
+def test_orphans_of_a_child_can_be_reaped():
     done = subprocess.run([sys.executable, "-c", ORPHAN], capture_output=True, text=True, timeout=2 * PATIENCE,
                           check=False)
     assert (done.stdout, done.stderr) == ("reaped\n", "")
@@ -239,7 +239,7 @@ def test_what_a_child_leaves_behind_is_ours_to_reap():
 def test_a_child_that_ended_gets_no_signal_any_more(start):
     child, ended = start("sleep", "100"), start("true")
     ended.wait()
-    number, ended.pid = ended.pid, child.pid  # a stranger has got its number
+    number, ended.pid = ended.pid, child.pid  # as if the pid had been reused
     process.signal_child(ended, signal.SIGKILL)
     process.signal_group(ended, signal.SIGKILL)
     assert child.poll() is None and number != child.pid
@@ -253,7 +253,7 @@ def test_the_group_of_a_child_gets_a_signal(family):
     process.kill_group(family.pid)
 
 
-def test_what_is_sent_goes_to_nobody_else(start):
+def test_send_checks_the_identity(start):
     child = start("sleep", "100")
     assert process.send(child.pid, signal.SIGTERM, lambda: False) is False and child.poll() is None
     assert process.send(child.pid, signal.SIGTERM, lambda: True) is True and child.wait(PATIENCE) == -signal.SIGTERM
@@ -263,22 +263,22 @@ def test_what_is_sent_goes_to_nobody_else(start):
 _SIGNALS = re.compile(r"\bos\.(kill|killpg|waitpid|waitid)\(|\.(terminate|kill)\(\)|\.(pidfd_)?send_signal\(")
 
 
-def test_nobody_else_on_the_host_kills():
+def test_no_other_module_sends_signals_on_the_host():
     found = [name for name, path in MODULES.items() if _SIGNALS.search(path.read_text())]
-    # what runs inside of a guest, or of its image, has a process table of its own
+    # Code that runs inside a guest or its image has a separate process table.
     assert set(found) == {"fenceline.config.source.tool_readers", "fenceline.guest.service_processes",
                           "fenceline.host.process"}
 
 
 @pytest.mark.parametrize("line", ["os.killpg(1, 9)", "os.waitpid(1, 0)", "child.terminate()", "child.send_signal(9)",
                                   "child.kill()", "signal.pidfd_send_signal(fd, 9)"])
-def test_one_that_does_is_seen(line):
+def test_a_module_that_sends_signals_is_detected(line):
     assert _SIGNALS.search(line)
 
 
-def test_each_group_is_kept_on_a_cpu_of_its_own(start, monkeypatch):
+def test_each_group_is_pinned_to_its_own_cpu(start, monkeypatch):
     ours, groups = os.sched_getaffinity(0), []
-    monkeypatch.setattr(process.os, "listdir", lambda _: [*map(str, groups), "self"])  # nobody else's
+    monkeypatch.setattr(process.os, "listdir", lambda _: [*map(str, groups), "self"])  # hide all other processes
     for _ in ours:
         with process.on_one_cpu():
             groups.append(start("sleep", "100").pid)

@@ -1,4 +1,4 @@
-"""The host that does not ask again, in a real fabric; the machines are played at the far ends of their cables."""
+"""The router whose ARP cache never expires, in a real fabric. The test simulates the machines on their taps."""
 
 from __future__ import annotations
 
@@ -23,12 +23,13 @@ A, B = "rs-01", "rs-02"
 
 
 class Card:
-    """A machine's card in the service network: keeps what it is sent, and answers for the VIP if it ``owns`` it."""
+    """A machine's card in the service network. It counts what it receives, and answers for the VIP if it ``owns`` it.
+    """
 
     def __init__(self, fabric, node: str, fd: int) -> None:
         self.fd, self.mac = fd, fabric.mac(node, "service")
         self.owns = False
-        self.deferred_jobs = 0  # ARP questions for the VIP, from the router
+        self.asked = 0  # the router's ARP requests for the VIP
         self.got = 0    # datagrams
 
     def announce(self) -> None:
@@ -37,7 +38,7 @@ class Card:
     def take(self) -> None:
         frame = os.read(self.fd, 2048)
         if frame[12:14] == b"\x08\x06" and frame[38:42] == socket.inet_aton(VIP):
-            self.deferred_jobs += frame[28:32] == socket.inet_aton(ROUTER)
+            self.asked += frame[28:32] == socket.inet_aton(ROUTER)
             answer = arp_answer(frame, bytes.fromhex(self.mac.replace(":", "")), socket.inet_aton(VIP))
             if self.owns and answer:
                 os.write(self.fd, answer)
@@ -60,7 +61,7 @@ def world(tmp_path):
 
 
 def send_until(sender, cards, done, every=0.02) -> bool:
-    """Sends to the VIP until ``done()``; whether that came."""
+    """Send to the VIP until ``done()``, and return whether that happened."""
     deadline, due = time.monotonic() + PATIENCE, 0.0
     while time.monotonic() < deadline:
         if time.monotonic() >= due:
@@ -73,34 +74,34 @@ def send_until(sender, cards, done, every=0.02) -> bool:
     return False
 
 
-def test_the_entry_is_kept_while_nobody_announces_and_follows_who_does(world):
+def test_the_entry_changes_only_with_an_announcement(world):
     router, sender, cards = world
     cards[A].owns = True
     assert send_until(sender, cards, lambda: cards[A].got >= 5)
-    # the address moves without a word: questions would find its new owner, and none is asked
+    # The address moves silently. An ARP request would find the new owner, but none is sent.
     cards[A].owns, cards[B].owns = False, True
-    asked = cards[B].deferred_jobs
+    asked = cards[B].asked
     before = cards[A].got
     assert send_until(sender, cards, lambda: cards[A].got >= before + 150)
-    assert cards[B].got == 0 and cards[B].deferred_jobs == asked
+    assert cards[B].got == 0 and cards[B].asked == asked
     cards[B].announce()
     assert send_until(sender, cards, lambda: cards[B].got >= 5)
-    # and what it was told, it does not ask about either
+    # It does not verify an announced entry either.
     before = cards[B].got
     assert send_until(sender, cards, lambda: cards[B].got >= before + 50)
-    assert cards[B].deferred_jobs == asked
-    # the last who speaks is believed, at once
+    assert cards[B].asked == asked
+    # The latest announcement takes effect at once.
     cards[A].announce()
     before = cards[A].got
     assert send_until(sender, cards, lambda: cards[A].got >= before + 5)
 
 
-def test_forgetting_makes_it_ask_once(world):
+def test_a_flush_causes_one_new_request(world):
     router, sender, cards = world
     cards[A].owns = True
     assert send_until(sender, cards, lambda: cards[A].got >= 2)
     cards[A].owns, cards[B].owns = False, True
-    router.forget()
+    router.flush_neighbours()
     assert send_until(sender, cards, lambda: cards[B].got >= 2)
 
 

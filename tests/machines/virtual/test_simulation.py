@@ -1,4 +1,4 @@
-"""The parts of a virtual world that need no kernel: its fabric, its sockets, agents' lines and commands."""
+"""The parts of the simulation that need no kernel: fabric, sockets, agent streams and commands."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from fenceline.host import process
 from fenceline.machines.drivers import make_driver
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.sockets import ArpFrames, TcpTo
-from fenceline.machines.virtual import shell; from fenceline.machines.virtual import console_session
+from fenceline.machines.virtual import console_session, seeded_random, shell
 from fenceline.machines.virtual.network.capture import PcapFile
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.network.fabric import VirtualFabric
@@ -44,12 +44,12 @@ def clock():
 
 
 class Card(Port):
-    """A machine's card: it answers ARP, like a machine."""
+    """A fake network card that answers ARP like a machine."""
 
     def __init__(self, fabric, node, network, answers=True):
         super().__init__(f"{node}.{network}")
         self.mac = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
-        self.switch, self.expect_reply, self.feed = fabric.switches[network], answers, []
+        self.switch, self.expect_reply, self.received = fabric.switches[network], answers, []
         self.ip = address(fabric.topology, node, network).packed
         self.switch.plug_in(self)
         fabric.cards[node, network] = self
@@ -58,7 +58,7 @@ class Card(Port):
         self.switch.send(self, Frame((target + self.mac + body).ljust(60, b"\0")))
 
     def deliver(self, frame):
-        self.feed.append(frame.data)
+        self.received.append(frame.data)
         if self.expect_reply and self.is_up and frame.ethertype == 0x0806 and frame.data[38:42] == self.ip:
             self.say(frame.data[6:12], bytes.fromhex("08060001080006040002") + self.mac + self.ip + frame.data[22:32])
 
@@ -119,13 +119,13 @@ def test_arp_on_the_wire_is_seen_with_its_time_and_our_own_is_not(fabric, cards,
     assert not fabric.switches["service"].taps
 
 
-def test_which_frames_are_wanted():
+def test_frame_filters():
     to_target = bytes(12) + b"\x08\x00\x45" + bytes(8) + b"\x06" + bytes(10) + struct.pack("!HH", 9, 3260)
     assert TcpTo((3260, 2049)).matches(to_target) and not TcpTo((80, 2049)).matches(to_target)
     assert not ArpFrames().matches(to_target) and ArpFrames().matches(bytes(12) + b"\x08\x06")
 
 
-def test_a_bmc_hears_datagrams_in_the_world_and_answers(fabric, clock):
+def test_a_bmc_receives_datagrams_and_replies(fabric, clock):
     own = str(bmc_address(fabric.topology, "rs-01"))
     sock, poller = fabric.udp_socket(own, 623), clock.poller()
     poller.add(sock, print, selectors.EVENT_READ)
@@ -143,11 +143,11 @@ def test_a_bmc_hears_datagrams_in_the_world_and_answers(fabric, clock):
     clock.sleep(1)
     assert heard == [(own, 623, b"pong")]
     poller.close()
-    with pytest.raises(HostError, match="no network of the virtual world has the address 10.9.9.9"):
+    with pytest.raises(HostError, match="no simulated network has the address 10.9.9.9"):
         fabric.udp_socket("10.9.9.9", 623)
 
 
-def test_a_connection_to_nobody_times_out_in_virtual_time(fabric, clock):
+def test_a_connection_to_an_absent_host_times_out_in_virtual_time(fabric, clock):
     with fabric.tcp_socket() as sock:
         sock.settimeout(3)
         begun = clock.now()
@@ -175,7 +175,7 @@ def test_an_agents_line_is_read_as_it_comes_and_ends_with_its_machine(clock):
     assert stream.read(10) == b"k\n" and stream.read(10) == b""
 
 
-def test_a_capture_has_virtual_stamps_and_begins_anew_when_it_is_full(fabric, cards, clock, tmp_path):
+def test_a_capture_has_virtual_timestamps_and_rotates_when_full(fabric, cards, clock, tmp_path):
     capture = PcapFile(clock.calendar, fabric.switches["service"], tmp_path / "made" / "s.pcap", snap_length=40, size=200)
     clock.sleep(1.5)
     for _ in range(4):
@@ -188,7 +188,7 @@ def test_a_capture_has_virtual_stamps_and_begins_anew_when_it_is_full(fabric, ca
 
 
 class Line:
-    """The machine's end of a command line."""
+    """A fake guest end of a command channel."""
 
     def __init__(self, clock):
         self.said = []
@@ -203,7 +203,7 @@ class Line:
                                      "err": base64.b64encode(err).decode()}) + "\n").encode())
 
 
-def test_a_command_waits_for_the_machine_and_gives_what_it_gave(clock):
+def test_a_command_waits_for_the_machine_and_returns_its_result(clock):
     end = Line(clock)
     clock.calendar.at(10**9, lambda: end.line.feed(b'garbage\n{"id": 0}\n'))
     clock.calendar.at(3 * 10**9, lambda: end.answer(1, 0, b"out", b"err"))
@@ -212,9 +212,9 @@ def test_a_command_waits_for_the_machine_and_gives_what_it_gave(clock):
     assert (result.status, result.out, result.err, result.seconds) == (0, "out", "err", 3)
 
 
-def test_a_command_that_fails_ends_too_late_or_is_lost_is_told(clock):
+def test_a_failed_timed_out_or_lost_command_is_reported(clock):
     end = Line(clock)
-    with pytest.raises(MachineError, match="does not serve its command line"):
+    with pytest.raises(MachineError, match="its console shell is not ready"):
         end.session.run("true", within=2)
     end.line.feed(b'{"id": 0}\n')
     clock.calendar.after(5, lambda: end.answer(1, 3, err=b"no such thing"))
@@ -229,15 +229,15 @@ def test_a_command_that_fails_ends_too_late_or_is_lost_is_told(clock):
         end.session.wait(1)
 
 
-def test_a_command_for_which_nobody_waits_is_given_up(clock):
+def test_a_cancelled_command_is_abandoned(clock):
     end = Line(clock)
     end.line.feed(b'{"id": 0}\n')
-    with pytest.raises(MachineError, match="nobody waits for `sleep 1000` any more"):
+    with pytest.raises(MachineError, match="`sleep 1000` was cancelled"):
         end.session.run("sleep 1000", within=600, is_cancelled=lambda: clock.now() > 5)
     assert clock.now() < 10
 
 
-def test_a_machine_that_starts_no_process_is_asked_again(clock):
+def test_a_machine_that_starts_no_process_is_retried(clock):
     end = Line(clock)
     end.line.feed(b'{"id": 0}\n')
     clock.calendar.after(10**9, lambda: end.answer(1, 126, err=b"can't start new thread"))
@@ -245,7 +245,7 @@ def test_a_machine_that_starts_no_process_is_asked_again(clock):
     assert end.session.wait(20) == pytest.approx(3)
 
 
-def test_the_machines_end_outlives_that_no_thread_can_be_started(monkeypatch):
+def test_the_guest_shell_survives_a_failure_to_start_a_thread(monkeypatch):
     near, far = socket.socketpair()
 
     def refuse(self):
@@ -259,8 +259,8 @@ def test_the_machines_end_outlives_that_no_thread_can_be_started(monkeypatch):
     assert [(one["id"], one.get("status")) for one in said] == [(0, None), (1, 126), (2, 126)]
 
 
-def test_the_machines_end_does_what_it_is_asked(tmp_path):
-    """The program itself, on a pseudo terminal of the test's."""
+def test_the_guest_shell_runs_commands(tmp_path):
+    """The real program, on a pseudo terminal."""
     import pty
     ours, theirs = pty.openpty()
     import tty
@@ -301,7 +301,7 @@ def test_random_numbers_come_from_the_seed(tmp_path, monkeypatch):
     assert seeded_random.kernel_seed(1, "rs-01", 1) != seeded_random.kernel_seed(1, "rs-01", 2) != seeded_random.kernel_seed(2, "rs-01", 1)
 
 
-def test_a_world_stays_on_one_cpu_until_it_ends(fabric, clock):
+def test_a_simulation_stays_on_one_cpu_until_it_ends(fabric, clock):
     before = os.sched_getaffinity(0)
     fabric.create()
     assert len(os.sched_getaffinity(0)) == 1
@@ -311,8 +311,8 @@ def test_a_world_stays_on_one_cpu_until_it_ends(fabric, clock):
 
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
-def test_a_world_goes_where_no_other_one_is(fabric, clock, monkeypatch):
-    """Three worlds whose processes all had an even number shared one CPU, and the other one was idle."""
+def test_a_simulation_chooses_an_unused_cpu(fabric, clock, monkeypatch):
+    """Regression: three simulations with even pids shared one CPU while the other was idle."""
     taken = sorted(os.sched_getaffinity(0))[os.getpid() % len(os.sched_getaffinity(0))]
     other = subprocess.Popen(["sleep", "100"], process_group=0)
     try:
@@ -328,9 +328,8 @@ def test_a_world_goes_where_no_other_one_is(fabric, clock, monkeypatch):
 
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
-def test_what_a_world_before_left_takes_no_cpu(fabric, clock, monkeypatch):
-    """Whoever followed a world of its own went to the CPU of the other one, as nobody had waited for the ends of the
-    first one's processes yet."""
+def test_zombies_of_an_earlier_simulation_do_not_occupy_a_cpu(fabric, clock, monkeypatch):
+    """Regression: a simulation avoided its predecessor's CPU, whose processes had exited but were not yet reaped."""
     free, taken = sorted(os.sched_getaffinity(0))[:2]
     code = "import os, sys; os.sched_setaffinity(0, {int(sys.argv[1])}); print(flush=True); sys.stdin.read()"
     *ended, other = [subprocess.Popen([sys.executable, "-c", code, str(cpu)], stdin=subprocess.PIPE,
@@ -354,9 +353,8 @@ def test_what_a_world_before_left_takes_no_cpu(fabric, clock, monkeypatch):
 
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
-def test_worlds_that_begin_at_once_do_not_share_a_cpu():
-    """Two workers of pytest did, and a whole acceptance took twice as long: they lead no group of processes, and each
-    looked before the other one had chosen."""
+def test_simulations_that_begin_together_do_not_share_a_cpu():
+    """Regression: two pytest workers each looked before the other had chosen, and a suite took twice as long."""
     world = ("import os, sys; from fenceline.host.process import keep_to_one_cpu; worlds = sys.stdin.readline(); "
              "os.listdir = lambda _: worlds.split()  # nobody else's\n"
              "keep_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()")
@@ -371,7 +369,7 @@ def test_worlds_that_begin_at_once_do_not_share_a_cpu():
             one.communicate("end\n", timeout=60)
 
 
-def test_without_its_kernel_it_says_how_that_is_had(monkeypatch, tmp_path):
+def test_a_missing_kernel_says_how_to_build_it(monkeypatch, tmp_path):
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path))
     with pytest.raises(HostError, match="fenceline kernel build"):
         make_driver("virtual", None)
@@ -381,7 +379,7 @@ def test_without_its_kernel_it_says_how_that_is_had(monkeypatch, tmp_path):
 @pytest.mark.parametrize(("name", "said", "others", "workers"), [
     ("web-iscsi", None, 0, None), ("web-iscsi", True, 0, True), ("web-16", None, 0, True), ("web-16", False, 0, None),
     ("web-16", None, 1, False)])
-def test_many_machines_run_side_by_side_on_the_cpus_that_nobody_else_keeps_to(clock, monkeypatch, name, said, others,
+def test_many_machines_run_in_parallel_on_the_spare_cpus(clock, monkeypatch, name, said, others,
                                                                               workers):
     topology, told = load_topology(name).model_copy(update={"side_by_side": said}), []
     monkeypatch.setattr(process, "_pinned_counts", lambda ours: dict.fromkeys(sorted(ours), others))

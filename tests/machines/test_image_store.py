@@ -1,4 +1,4 @@
-"""The images in the cache: what is in use or wanted stays, the rest goes."""
+"""Pruning the image cache keeps the images that are in use or wanted."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def kept(wanted=()):
     return {image.key: image.keep_reason for image in list_images(wanted)}
 
 
-def test_what_is_wanted_stays_and_the_rest_goes(store):
+def test_wanted_images_stay_and_the_rest_is_pruned(store):
     store("new")
     store("old", guest={"release": "trixie"})
     found = list_images(["new"])
@@ -46,16 +46,16 @@ def test_what_is_wanted_stays_and_the_rest_goes(store):
     assert kept() == {"new": ""} and not list(found[0].folder.parent.glob("old*"))
 
 
-def test_what_a_cluster_holds_is_never_removed(store):
+def test_an_image_that_a_cluster_uses_is_never_removed(store):
     image = store("old")
     found = list_images([])
     with using_image(image):
         assert kept() == {"old": "in use"}
-        assert prune(found) == [] and image.rootfs.exists()  # looked at before it was taken into use
+        assert prune(found) == [] and image.rootfs.exists()  # listed before it came into use
     assert kept() == {"old": ""} and [one.key for one in prune(found)] == ["old"]
 
 
-def test_what_a_machine_has_open_that_outlived_its_cluster_is_in_use(store):
+def test_an_image_that_an_orphaned_machine_has_open_is_in_use(store):
     image = store("old")
     lock = "import fcntl, sys; f = open(sys.argv[1]); fcntl.lockf(f, fcntl.LOCK_SH); print(flush=True); input()"
     with subprocess.Popen([sys.executable, "-c", lock, image.rootfs], stdin=subprocess.PIPE,
@@ -66,7 +66,7 @@ def test_what_a_machine_has_open_that_outlived_its_cluster_is_in_use(store):
     assert not is_in_use(image.rootfs.parent)
 
 
-def test_an_image_that_goes_before_it_is_held_is_one_clear_message(store):
+def test_an_image_pruned_just_before_use_is_one_clear_message(store):
     image = store("old")
     (image.rootfs.parent / "image.json").unlink()
     with pytest.raises(ImageError, match="old was just pruned: try again"), using_image(image):
@@ -90,7 +90,7 @@ def test_a_builder_and_a_pruner_take_turns(store):
 
 
 @pytest.mark.parametrize("dry_run", [True, False])
-def test_the_command_says_sizes_and_what_goes(store, capsys, dry_run):
+def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
     store(recipe_key())
     store(recipe_key(Guest(packages=("snmp",))))
     image = store("0123456789abcdef")

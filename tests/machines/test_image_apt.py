@@ -1,4 +1,4 @@
-"""The host's apt sources: read in both forms, and what of them a guest's release is taken from."""
+"""Reading the host's apt sources in both formats, and deriving a guest's sources from them."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_apt_sources_in_both_forms():
 
 @pytest.mark.parametrize("sources", [[], [AptSource("http://m.test/ubuntu", ("noble",), ("main",))],
                                      [AptSource("http://m.test/x", ("trixie-security",), ("main",))]])
-def test_no_debian_source_is_said(sources):
+def test_a_missing_debian_source_is_reported(sources):
     with pytest.raises(HostError, match="apt sources.*FENCELINE_MIRROR"):
         debian_source(sources)
 

@@ -42,7 +42,7 @@ def recipe(tmp_path, monkeypatch):
     return folder
 
 
-def test_every_patch_says_its_licence_and_its_reason():
+def test_every_patch_states_its_licence_and_its_reason():
     patches = [path for path in kernel_build.recipe_files() if path.suffix == ".patch"]
     assert patches
     for path in patches:
@@ -51,7 +51,7 @@ def test_every_patch_says_its_licence_and_its_reason():
         assert head.splitlines()[1].startswith(("um: ", "tcp: ")) and len(head.splitlines()) > 5, path
 
 
-def test_the_key_goes_by_patches_and_configuration(recipe):
+def test_the_key_depends_on_patches_and_configuration(recipe):
     first = kernel_build.recipe_key()
     (recipe / "guest.config").write_text("CONFIG_A=y\n")
     second = kernel_build.recipe_key()
@@ -87,7 +87,7 @@ def test_the_first_use_compiles_it_and_only_for_machines_that_need_it(monkeypatc
     assert said == ["compiling"]
 
 
-def test_who_waits_is_told_how_far_it_is(monkeypatch, tmp_path):
+def test_the_build_reports_its_progress(monkeypatch, tmp_path):
     monkeypatch.setattr(debs, "PROGRESS_INTERVAL_S", 0.01)
     log, told = tmp_path / "log", tmp_path / "told"
 
@@ -98,14 +98,14 @@ def test_who_waits_is_told_how_far_it_is(monkeypatch, tmp_path):
                      f"until [ -e {told} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
 
 
-def test_too_little_room_is_said(monkeypatch):
+def test_too_little_space_is_reported(monkeypatch):
     monkeypatch.setattr(kernel_build, "SPACE_NEEDED", 2**60)
     monkeypatch.setattr(kernel_build.shutil, "which", lambda tool: "/bin/x")
     with pytest.raises(KernelBuildError, match="GiB needed; make room, or set FENCELINE_CACHE"):
         kernel_build.ensure_kernel(print)
 
 
-def test_sources_that_debian_has_not_are_named(monkeypatch, tmp_path):
+def test_sources_that_debian_lacks_are_named(monkeypatch, tmp_path):
     monkeypatch.setattr(kernel_build, "private_apt", lambda work, log: [])
     monkeypatch.setattr(kernel_build, "find_image", lambda: fake_image(tmp_path, uml_kernel_version="7.1.4"))
     monkeypatch.setattr(kernel_build, "_candidate", lambda options, package: "")
@@ -133,7 +133,7 @@ def test_a_patch_is_applied_and_one_that_does_not_apply_is_named(recipe, tmp_pat
         kernel_build.apply_patches(tmp_path / "tree", tmp_path / "log")
 
 
-def test_an_option_that_came_out_otherwise_is_named(recipe, tmp_path, monkeypatch):
+def test_an_option_that_did_not_take_effect_is_named(recipe, tmp_path, monkeypatch):
     defaults = tmp_path / "tree" / kernel_build.DEFAULT_CONFIG
     defaults.parent.mkdir(parents=True)
     defaults.write_text("CONFIG_B=y\n")
@@ -157,7 +157,7 @@ def test_no_version_no_series():
         kernel_build._series("")
 
 
-def test_path_without_a_kernel_says_how_to_have_one():
+def test_path_without_a_kernel_says_how_to_build_one():
     with pytest.raises(HostError, match="fenceline kernel build"):
         host.kernel_path(None)
 
