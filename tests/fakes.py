@@ -245,7 +245,7 @@ class FakePdus:
     def __init__(self) -> None:
         self.dead: set[str] = set()
 
-    def kill(self, unit: str, dead: bool) -> None:
+    def set_dead(self, unit: str, dead: bool) -> None:
         (self.dead.add if dead else self.dead.discard)(unit)
 
     def reset(self, node: str) -> None:
@@ -305,7 +305,7 @@ class FakeCluster:
     is_running = Cluster.is_running
     power_on = Cluster.power_on
     state = Cluster.state
-    _stretched = Cluster._scaled
+    _scaled = Cluster._scaled
     problems = Cluster.problems
 
     def __init__(self, topology: Topology, log: EventLog, consoles: Path, options: Any = None,
@@ -360,7 +360,7 @@ class FakeCluster:
         return self.sessions[node]
 
     def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[FencelineError] = ClusterError, rarer: float = 0.0, again: float = POLL_INTERVAL_S) -> float:
+             error: type[FencelineError] = ClusterError, backoff: float = 0.0, interval_s: float = POLL_INTERVAL_S) -> float:
         """As the real one, but for a long time it looks less often."""
         return poll_until(self.clock, condition, within, what, lambda text, waited: error(text),
                      interval_s=max(again, within / 50), backoff=rarer)

@@ -24,7 +24,7 @@ from tests.scenario.test_plugin import CHECKOUT, CONFTEST
 
 #: A fake cluster has no cable that could be cut: its scenario ends there, and waits for no fencing that can't come.
 NO_CABLES = """
-from fenceline.faults.cables import NetworkCut
+from fenceline.faults.network.cables import NetworkCut
 
 def _no_cable(*_):
     raise FaultError("a fake cluster has no cables")

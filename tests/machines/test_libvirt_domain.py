@@ -53,7 +53,7 @@ def test_no_initrd_where_the_image_has_none():
     assert parsed(initrd=None).find("os/initrd") is None
 
 
-def test_a_disk_of_its_own_boots_by_itself_and_is_told_how_its_seed_gets_in():
+def test_a_user_supplied_disk_boots_itself_and_gets_the_seed_unit():
     domain = parsed(kernel=None)
     assert domain.find("os/kernel") is None and domain.find("os/boot").get("dev") == "hd"
     assert domain.find("os/smbios").get("mode") == "sysinfo"

@@ -153,7 +153,7 @@ def test_a_flood_of_log_lines_is_cut_and_told(tmp_path, pipe):
     path.write_text("")
     whole = agent.Agent({"logs": [str(path)]}, pipe[1])
     path.write_text("line\n" * 1000)
-    whole.look_at_logs()
+    whole.check_logs()
     assert len(whole.out._lines) == agent.LOG_LINES_PER_S + 1
     assert json.loads(whole.out._lines[-1])["data"]["line"] == "[fenceline: 800 lines dropped]"
 
@@ -167,7 +167,7 @@ def test_whom_pacemaker_wants_to_fence_is_told(tmp_path, pipe):
     path.write_text(f"{head}(pe_fence_node) \twarning: Cluster node alpha will be fenced: peer is no longer part of "
                     f"the cluster\n{head}(schedule_fencing) \twarning: Scheduling node alpha for fencing\n"
                     f"{head}(pe_fence_node) \twarning: Remote node far is unclean: connection is unrecoverable\n")
-    whole.look_at_lines()
+    whole.check_lines()
     assert [json.loads(line) for line in whole.out._lines] == [
         {"kind": "unclean", "data": {"target": "alpha", "why": "peer is no longer part of the cluster"}},
         {"kind": "unclean", "data": {"target": "far", "why": "connection is unrecoverable"}}]
@@ -181,7 +181,7 @@ def test_that_pacemaker_begins_a_start_or_a_stop_is_told(tmp_path, pipe):
     head = "Jan 15 08:02:02.348 host-01 pacemaker-execd     [163] (log_execute) \tinfo: executing - rsc:web-resource"
     path.write_text(f"{head} action:start call_id:31\n{head} action:monitor call_id:32\n"
                     f"{head} action:stop call_id:41\n")
-    whole.look_at_lines()
+    whole.check_lines()
     assert [json.loads(line) for line in whole.out._lines] == [
         {"kind": "start.begin", "data": {"resource": "web-resource"}},
         {"kind": "stop.begin", "data": {"resource": "web-resource"}}]
@@ -204,16 +204,16 @@ def test_whose_keys_are_registered():
 def test_a_key_that_is_taken_away_is_told(tmp_path, pipe):
     holder, keys = tmp_path / "res_holder", tmp_path / "res_pr_registered_i_pts"
     whole = agent.Agent({"keys": {"disks": {"www": str(tmp_path)}, "initiators": INITIATORS}}, pipe[1])
-    whole.look_at_keys()  # the target is being made
+    whole.check_keys()  # the target is being made
     holder.write_text("No SPC-3 Reservation holder\n")
     keys.write_text("SPC-3 PR Registrations:\nNone\n")
-    whole.look_at_keys()
+    whole.check_keys()
     holder.write_text("SPC-3 Reservation: iSCSI Initiator: iqn.2026-01.io.fenceline:web:node1,i,0x00023d000001\n")
     keys.write_text(REGISTERED)
-    whole.look_at_keys()
+    whole.check_keys()
     keys.write_text("".join(line for line in REGISTERED.splitlines(True) if "node2" not in line))
-    whole.look_at_keys()
-    whole.look_at_keys()
+    whole.check_keys()
+    whole.check_keys()
     told = [json.loads(line)["data"] for line in whole.out._lines]
     assert [(one["node"], one["registered"], one["writes"], one["preempted"]) for one in told] == [
         ("node1", False, True, False), ("node2", False, True, False), ("node1", True, True, False),
@@ -229,11 +229,11 @@ def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monk
         lines = [json.loads(line) for line in whole.out._lines]
         whole.out._lines.clear()
         return [(line["kind"], line["data"]["present"]) for line in lines if line["kind"] in ("address", "listen")]
-    whole.begin()
+    whole.report_all()
     assert told() == [("address", False), ("listen", False)]
-    whole._tell_machine("guest-1", True)
+    whole._report_machine("guest-1", True)
     assert told() == [("address", True), ("listen", True)]
-    whole.begin()  # all anew, as after a port that took no more lines
+    whole.report_all()  # all anew, as after a port that took no more lines
     assert told() == [("address", True), ("listen", True)]
 
 
@@ -242,8 +242,8 @@ def test_what_came_while_it_looked_at_the_ports_is_told_before_them(pipe, monkey
     made = agent.Agent({"addresses": ["127.0.0.1"], "ports": [1]}, pipe[1])
     monkeypatch.setattr(agent, "parse_listening", lambda _data, _ports: ({1}, True))
     made.listening = set()
-    made._ask_for_addresses()
-    made.look_at_ports()
+    made._request_address_dump()
+    made.check_ports()
     assert [json.loads(line)["kind"] for line in made.out._lines] == ["address", "listen"]
 
 
@@ -253,10 +253,10 @@ def test_where_the_kernel_tells_of_its_listeners_ports_are_looked_at_only_then(p
     (tmp_path / "listeners").touch()
     told = agent.Agent({"ports": [1]}, pipe[1])
     for made in (untold, told):
-        made.look_at_ports()
-    assert untold._ports_stirred and not told._ports_stirred
-    told._look([(told._listeners, select.POLLPRI)])
-    assert told._ports_stirred
+        made.check_ports()
+    assert untold._ports_may_have_changed and not told._ports_may_have_changed
+    told._dispatch([(told._listeners, select.POLLPRI)])
+    assert told._ports_may_have_changed
 
 
 class Whole:

@@ -14,6 +14,7 @@ import pytest
 
 from fenceline.config.source.tool_readers import _CRM_SCRIPT
 from fenceline.config.source.tools import find_tools
+from fenceline.host import process
 from fenceline.machines.image import rootfs
 from fenceline.model.guest import Guest
 from fenceline.observe.command import CommandDialogue

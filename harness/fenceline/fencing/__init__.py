@@ -1,0 +1,1 @@
+"""Virtual fencing devices: IPMI BMCs and SNMP power distribution units."""

@@ -76,7 +76,7 @@ class PduRack:
         outlet_states = [self._on[outlet] for outlet, outlet_node in self._node_by_outlet.items() if outlet_node == node]
         return not outlet_states or any(outlet_states)
 
-    def kill(self, unit: str, dead: bool) -> None:
+    def set_dead(self, unit: str, dead: bool) -> None:
         """Make ``unit`` ignore all requests, or respond again. Its outlets do not change."""
         (self._dead.add if dead else self._dead.discard)(unit)
 

@@ -230,20 +230,20 @@ class LogTail:
             self._open()
             if self._fd < 0:
                 return []
-        lines = self._more()
+        lines = self._read_new_lines()
         with contextlib.suppress(OSError):
             status = os.stat(self.path)
             if status.st_ino != self._inode:  # rotated; the old file has been read to its end
                 os.close(self._fd)
                 self._fd = -1
                 self._open()
-                lines += self._more()
+                lines += self._read_new_lines()
             elif status.st_size < os.lseek(self._fd, 0, os.SEEK_CUR):
                 os.lseek(self._fd, 0, os.SEEK_SET)
                 self._rest = b""
         return lines
 
-    def _more(self):
+    def _read_new_lines(self):
         lines = []
         for _ in range(16):  # at most 1 MiB per call, so that a flood does not starve the other checks
             chunk = os.read(self._fd, 65536) if self._fd >= 0 else b""
@@ -289,7 +289,7 @@ class Agent:
         self._netlink.bind((0, RTMGRP_IPV4_IFADDR))
         self._poll.register(self._netlink, select.POLLIN)
         self._diag = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, 4)  # NETLINK_SOCK_DIAG
-        self._listeners, self._ports_stirred = None, True
+        self._listeners, self._ports_may_have_changed = None, True
         with contextlib.suppress(FileNotFoundError):
             self._listeners = os.open(LISTENERS_FILE, os.O_RDONLY)
             self._poll.register(self._listeners, select.POLLPRI)
@@ -300,14 +300,14 @@ class Agent:
         if self.machines:
             from machinewatch import MachineWatch
             for name in self.machines:
-                MachineWatch(name, lambda runs, name=name: self._from_thread(self._tell_machine, name, runs)).start()
+                MachineWatch(name, lambda runs, name=name: self._call_from_thread(self._report_machine, name, runs)).start()
         self.drbd = None
         if config.get("drbd"):
             from drbdwatch import DrbdState, DrbdWatch
             self.drbd = DrbdState(config["drbd"])
-            DrbdWatch(lambda line: self._from_thread(self._tell_drbd, line)).start()
+            DrbdWatch(lambda line: self._call_from_thread(self._report_drbd, line)).start()
 
-    def begin(self):
+    def report_all(self):
         """Report the complete state, as at the start."""
         self.out.put("agent.start", {})
         self.mounts, self.devices, self.listening = {}, {}, None
@@ -315,14 +315,14 @@ class Agent:
         for mountpoint in self.mountpoints:
             if mountpoint not in current:
                 self._put_mount(mountpoint, "", "", False)
-        self.look_at_mounts()
+        self.check_mounts()
         self._is_first_dump = True
-        self._ask_for_addresses()
-        self.look_at_ports()
+        self._request_address_dump()
+        self.check_ports()
         self.registered = {}
-        self.look_at_keys()
+        self.check_keys()
         for name, state in self.machines.items():
-            self._tell_machine(name, state["present"])
+            self._report_machine(name, state["present"])
         if "unclean" in self.lines:
             self.out.put("unclean.watch", {})
         if self.quorum is not None:
@@ -333,46 +333,46 @@ class Agent:
 
     def run(self):
         """Watch the node forever."""
-        self.begin()
+        self.report_all()
         next_tick = next_ports = time.monotonic()
         while True:
             self.out.flush()
             if self.out.lost and self.out.size < SOFT_LIMIT:
                 self.out.lost = False
-                self.begin()
+                self.report_all()
                 continue
             if self.out.size:
                 self._poll.register(self.out.fd, select.POLLOUT)
             else:
                 with contextlib.suppress(KeyError):
                     self._poll.unregister(self.out.fd)
-            needs_polling = self.ports and self._ports_stirred or self.keys["disks"]
+            needs_polling = self.ports and self._ports_may_have_changed or self.keys["disks"]
             due = min(next_tick, next_ports) if needs_polling else next_tick
-            self._look(self._poll.poll(max(0.0, (due - time.monotonic()) * 1000)))
+            self._dispatch(self._poll.poll(max(0.0, (due - time.monotonic()) * 1000)))
             now = time.monotonic()
             if not needs_polling:
                 # Wait a little: programs like `nginx -t` listen briefly without serving.
                 next_ports = now + PORT_POLL_S / 2
             elif now >= next_ports:
-                self.look_at_ports()
-                self.look_at_keys()
+                self.check_ports()
+                self.check_keys()
                 next_ports = now + PORT_POLL_S
             if now >= next_tick:
                 self.out.put("tick", {})
-                self.look_at_logs()
-                self.look_at_lines()
-                self.look_at_drbd()
+                self.check_logs()
+                self.check_lines()
+                self.check_drbd()
                 next_tick = now + TICK_S
 
-    def _look(self, ready):
+    def _dispatch(self, ready):
         for fd, events in ready:
             if fd == self._mountinfo:
-                self.look_at_mounts()
+                self.check_mounts()
             elif fd == self._netlink.fileno():
-                self._look_at_addresses()
+                self._check_addresses()
             elif fd == self._listeners:
                 os.pread(fd, 1, 0)  # sysfs keeps signalling until the file is read
-                self._ports_stirred = True
+                self._ports_may_have_changed = True
             elif fd == self._wake_in:
                 with contextlib.suppress(BlockingIOError):
                     os.read(self._wake_in, 4096)
@@ -391,7 +391,7 @@ class Agent:
                 return parse_mountinfo(b"".join(chunks).decode("utf-8", "replace"), self.mountpoints)
             chunks.append(chunk)
 
-    def look_at_mounts(self):
+    def check_mounts(self):
         current = self._read_mounts()
         for mountpoint, (source, fstype) in self.mounts.items():
             if current.get(mountpoint) != (source, fstype):
@@ -405,12 +405,12 @@ class Agent:
         self.out.put("mount", {"source": source, "mountpoint": mountpoint, "fstype": fstype,
                                "mounted": mounted})
 
-    def _ask_for_addresses(self):
+    def _request_address_dump(self):
         self._dump = set()
         request = struct.pack("=IHHII", 24, RTM_GETADDR, 0x301, 1, 0)  # NLM_F_REQUEST | NLM_F_DUMP
         self._netlink.send(request + struct.pack("=BBBBI", socket.AF_INET, 0, 0, 0, 0))
 
-    def _look_at_addresses(self):
+    def _check_addresses(self):
         while True:
             try:
                 data = self._netlink.recv(65536)
@@ -419,15 +419,15 @@ class Agent:
             except OSError as error:
                 if error.errno != errno.ENOBUFS:
                     raise
-                self._ask_for_addresses()  # messages were lost
+                self._request_address_dump()  # messages were lost
                 continue
             for change in parse_addresses(data):
                 if change is None:
                     self._end_of_dump()
                 elif change[0] in self.addresses:
-                    self._look_at_address(*change)
+                    self._check_address(*change)
 
-    def _look_at_address(self, ip, index, present):
+    def _check_address(self, ip, index, present):
         key = (ip, index)
         try:
             device = socket.if_indextoname(index)
@@ -446,26 +446,26 @@ class Agent:
         if self._dump is None:
             return
         for key in [key for key in self.devices if key not in self._dump]:  # the notification of its removal was lost
-            self._look_at_address(*key, False)
+            self._check_address(*key, False)
         self._dump = None
         if self._is_first_dump:
             self._is_first_dump = False
             for ip in sorted(self.addresses - {ip for ip, _ in self.devices}):
                 self.out.put("address", {"ip": ip, "device": "", "present": False})
 
-    def look_at_ports(self):
+    def check_ports(self):
         if not self.ports:
             return
-        self._ports_stirred = self._listeners is None
-        current = self._who_listens()
+        self._ports_may_have_changed = self._listeners is None
+        current = self._listening_ports()
         if self.listening is not None:
             # Report pending changes first, so that an address or mount reported after a port really came after it.
-            self._look(self._poll.poll(0))
+            self._dispatch(self._poll.poll(0))
         for port in sorted(self.ports if self.listening is None else current ^ self.listening):
             self.out.put("listen", {"port": port, "present": port in current})
         self.listening = current
 
-    def _who_listens(self):
+    def _listening_ports(self):
         """Return the watched ports that have a listening socket.
 
         /proc/net/tcp is not used: reading it scans the whole connection table, which grows with the memory size, and
@@ -482,7 +482,7 @@ class Agent:
                 listening |= ports
         return listening
 
-    def look_at_keys(self):
+    def check_keys(self):
         """Report which nodes may write to each exported disk: all nodes, or if it is reserved, the registered ones."""
         for disk, folder in self.keys["disks"].items():
             try:
@@ -500,7 +500,7 @@ class Agent:
                     self.out.put("scsi.key", {"lun": disk, "node": node, "registered": current[0], "writes": current[1],
                                               "preempted": bool(previous and previous[0]) and not current[1]})
 
-    def look_at_logs(self):
+    def check_logs(self):
         self._line_budget = min(float(LOG_LINES_PER_S), self._line_budget + LOG_LINES_PER_S * TICK_S)
         for tail in self.tails:
             lines = tail.read()
@@ -512,28 +512,28 @@ class Agent:
                 self.out.put("log", {"file": tail.path,
                                      "line": f"[fenceline: {len(lines) - allowance} lines dropped]"})
 
-    def look_at_lines(self):
+    def check_lines(self):
         for tail, patterns in self.lines.values():
             for line in tail.read():
                 for kind, pattern in patterns.items():
                     if match := pattern.search(line):
                         self.out.put(kind, match.groupdict())
 
-    def look_at_drbd(self):
+    def check_drbd(self):
         if self.drbd is None:
             return
         with contextlib.suppress(OSError), open("/proc/drbd") as file:  # missing if the module is not loaded
             for kind, data in self.drbd.look(file.read()):
                 self.out.put(kind, data)
 
-    def _tell_machine(self, name, is_running):
+    def _report_machine(self, name, is_running):
         """Report the address and port of a virtual machine resource, which are present wherever it runs."""
         state = self.machines[name]
         state["present"] = is_running
         self.out.put("address", {"ip": state["ip"], "device": name, "present": is_running})
         self.out.put("listen", {"port": state["port"], "present": is_running, "machine": name})
 
-    def _tell_drbd(self, line):
+    def _report_drbd(self, line):
         if line is None:
             before = self.drbd.snapshot()
             self.drbd.lost()
@@ -546,15 +546,15 @@ class Agent:
         for kind, data in events:
             self.out.put(kind, data)
 
-    def _from_thread(self, *call):
+    def _call_from_thread(self, *call):
         self._pending.append(call)
         with contextlib.suppress(BlockingIOError):
             os.write(self._wake_out, b"x")
 
     def _quorum_from_thread(self, state, problem):
-        self._from_thread(self._tell_quorum, state, problem)
+        self._call_from_thread(self._report_quorum, state, problem)
 
-    def _tell_quorum(self, state, problem):
+    def _report_quorum(self, state, problem):
         if problem:
             self.out.put("log", {"file": "agent", "line": "quorum can't be watched: " + problem})
         if state != self.quorum:

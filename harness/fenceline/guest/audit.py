@@ -68,5 +68,5 @@ def parse(node: str, text: str) -> Audit:
         elif tag == "log" and len(fields) == 2:
             logs[fields[0]] = int(fields[1])
     if not free:
-        raise ClusterError(f"{node}: no audit", text[:500])
+        raise ClusterError(f"{node}: the audit command gave no usable output", text[:500])
     return Audit(node, tuple(cores), tuple(crashes), free, logs)

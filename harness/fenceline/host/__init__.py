@@ -1,0 +1,1 @@
+"""Facilities of the host: processes, network namespaces, rootless mode and the sandbox."""

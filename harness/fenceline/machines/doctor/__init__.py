@@ -1,0 +1,1 @@
+"""The host checks behind ``fenceline doctor``."""

@@ -19,12 +19,6 @@ from fenceline.machines.image.guest_image import GuestImage, find_image
 _LOCK_GRACE_S = 2.0  # the owner of a younger journal may not have locked it yet
 
 
-def host_packages() -> list[str]:
-    """Return the Debian packages that a host needs for all features of Fenceline."""
-    lines = Path(__file__).with_name("packages.txt").read_text(encoding="utf-8").splitlines()
-    return [line for line in lines if not line.startswith("#")]
-
-
 class HostInfo:
     """The facts about the host that the checks use. Tests substitute a fake."""
 

@@ -1,0 +1,1 @@
+"""The driver for QEMU machines under libvirt."""

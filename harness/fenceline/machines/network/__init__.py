@@ -1,0 +1,1 @@
+"""The interface to a cluster's networks, and its implementation with bridges in a host namespace."""

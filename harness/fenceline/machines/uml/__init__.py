@@ -1,0 +1,1 @@
+"""The driver for User-Mode Linux machines in real time."""

@@ -191,7 +191,7 @@ class Calendar:
         """
         self.serve(lambda: number in self._starting or not is_alive(), f"machine {name}")
         if number not in self._starting:
-            raise MachineError(f"machine {name}: its kernel ended at once; its console says why")
+            raise MachineError(f"machine {name}: its kernel exited at once; see its console")
         connection, seq = self._starting.pop(number)
         machine = self.machines[number] = TimeTravelClient(number, name, connection, self._now, self.epoch, ended)
         machine.slow(slowness)

@@ -16,7 +16,7 @@ def check_kernel(host: HostInfo) -> Check:
     text = "not in the cache: compiled once, 10 to 30 minutes"
     fix = "fenceline kernel build"
     if missing:
-        text, fix = f"{text}; what compiles it is not there", f"{text}; the build tools are missing"
+        text, fix = f"{text}; the build tools are missing", f"apt-get install {' '.join(missing)}; then: {fix}"
     return Check("virtual kernel", State.MISSING, text, fix, ("virtual",), tuple(missing))
 
 

@@ -158,9 +158,9 @@ class VirtualClock:
                 changed._waiters.remove(waiter)
         return waiter.was_notified
 
-    def random_bytes(self, size: int, what: str) -> bytes:
-        self._random_calls[what] += 1
-        return derive_bytes(str(self.seed), f"{what} {self._random_calls[what]}", size)
+    def random_bytes(self, size: int, label: str) -> bytes:
+        self._random_calls[label] += 1
+        return derive_bytes(str(self.seed), f"{label} {self._random_calls[label]}", size)
 
     def poller(self) -> Poller:
         return self._make_poller(self)

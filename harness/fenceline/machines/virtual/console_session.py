@@ -114,7 +114,7 @@ class CommandChannel:
         with self._changed:
             while not self.is_ready:
                 if not deadline.remaining_s:
-                    raise MachineError(f"{self.node}: it does not serve its command line")
+                    raise MachineError(f"{self.node}: its console shell is not ready")
                 self.clock.wait(self._changed, deadline.remaining_s)
             pending = self.begin(command, text)
             while pending.answer is None:
@@ -123,7 +123,7 @@ class CommandChannel:
                 if not deadline.remaining_s:
                     raise Timeout(f"{self.node}: `{command}` did not end within {within:g} s", deadline.elapsed_s)
                 if is_cancelled is not None and is_cancelled():
-                    raise MachineError(f"{self.node}: nobody waits for `{command}` any more")
+                    raise MachineError(f"{self.node}: `{command}` was cancelled")
                 self.clock.wait(self._changed, deadline.remaining_s if is_cancelled is None else min(deadline.remaining_s, _CANCEL_POLL_S))
         return pending.answer
 
@@ -147,7 +147,7 @@ class ConsoleSession:
 
     def wait(self, within: float) -> float:
         """See ``Session.wait``."""
-        return wait_until_reachable(self, self._line.clock, within, "serve its command line")
+        return wait_until_reachable(self, self._line.clock, within, "answer on its console shell")
 
     def close(self) -> None:
         """Do nothing: the session holds no connection."""

@@ -82,7 +82,7 @@ class VirtualMachine(MachineBase):
     def _start(self) -> None:
         self._boots += 1
         self._stream = LineStream(self._clock)
-        self._kernel.devices[-2].feed = self._stream.feed
+        self._kernel.devices[-2].on_output = self._stream.feed
         self._console_tail = FileTail(self.spec.console)
         stamp_ns = self._clock.now_ns()
         self._kernel.power_on({"LD_PRELOAD": str(seeded_library()),

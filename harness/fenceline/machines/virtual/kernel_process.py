@@ -136,7 +136,7 @@ class KernelProcess:
         try:
             status = child.wait(process.SIGNAL_TIMEOUT_S)
         except subprocess.TimeoutExpired as error:
-            raise MachineError(f"the kernel of {self.name} hung up and did not end") from error
+            raise MachineError(f"the kernel of {self.name} closed its connection but did not exit") from error
         with contextlib.suppress(MachineError):
             process.kill_group(child.pid)  # children of a kernel that died
         self._process = None

@@ -27,14 +27,14 @@ class Shell:
         self._fd = fd
         self._writing = threading.Lock()
 
-    def say(self, **message):
+    def send(self, **message):
         data = (json.dumps(message) + "\n").encode()
         with self._writing:
             while data:
                 data = data[os.write(self._fd, data):]
 
     def run(self):
-        self.say(id=0)
+        self.send(id=0)
         with os.fdopen(os.dup(self._fd), "rb") as lines:
             for line in lines:
                 try:
@@ -42,11 +42,11 @@ class Shell:
                 except ValueError:  # a partial line from before a reset
                     continue
                 try:
-                    threading.Thread(target=self._do, args=(request,), daemon=True).start()
+                    threading.Thread(target=self._execute, args=(request,), daemon=True).start()
                 except RuntimeError as error:  # if no thread can be started, neither can a process
-                    self._answer(request, 126, b"", str(error).encode())
+                    self._send_reply(request, 126, b"", str(error).encode())
 
-    def _do(self, request):
+    def _execute(self, request):
         try:
             result = subprocess.run(["/bin/bash", "-c", request["command"]], input=(request["input"] or "").encode(),
                                   capture_output=True, env=ENVIRONMENT, cwd="/root", check=False,
@@ -54,10 +54,10 @@ class Shell:
             status, out, err = result.returncode, result.stdout, result.stderr
         except OSError as error:
             status, out, err = 126, b"", str(error).encode()
-        self._answer(request, status if status >= 0 else 128 - status, out, err)
+        self._send_reply(request, status if status >= 0 else 128 - status, out, err)
 
-    def _answer(self, request, status, out, err):
-        self.say(id=request["id"], status=status, out=base64.b64encode(out).decode(), err=base64.b64encode(err).decode())
+    def _send_reply(self, request, status, out, err):
+        self.send(id=request["id"], status=status, out=base64.b64encode(out).decode(), err=base64.b64encode(err).decode())
 
 
 def _restore_sigpipe():
