@@ -54,7 +54,7 @@ def test_a_stack_says_all_that_is_asked_of_it(kind):
 
 def test_what_only_some_can_is_said_with_who_can(monkeypatch):
     assert stacks_with("manages_resources") == "pacemaker"
-    monkeypatch.setattr(STACKS, "_there", {})
+    monkeypatch.setattr(STACKS, "_items", {})
     assert stacks_with("manages_resources") == "no stack"
 
 
@@ -186,7 +186,6 @@ STORAGE_ALLOWED = {
     "harness/fenceline/faults/nfs.py": "faults of the NFS server",
     "harness/fenceline/faults/reservation.py": "faults of a LUN's reservation",
     "harness/fenceline/faults/iscsi.py": "faults of the iSCSI session",
-    "harness/fenceline/judge/oldlogs.py": "what faults cost in logs of before they said it themselves",
     "harness/fenceline/judge/timeline/replica_states.py": "which replica of DRBD is behind",
     "harness/fenceline/judge/invariants/drbd_replicas.py": "the promises that DRBD makes",
     "harness/fenceline/machines/virtual/kind.py": "what does not run in virtual time",
@@ -240,12 +239,12 @@ class Tapes(Strict):
 class TapeKind(StorageKind):
     name, order = "tapes", 500
     section = (Tapes | None, None)
-    disk_word, disk_title, listed = "tape", "a tape", "storage.tapes.tapes"
+    disk_field, disk_title, disks_path = "tape", "a tape", "storage.tapes.tapes"
     host_field, host_title = "robot", "the tape robot"
     packets = "tape"
 
     def disks(self, topology):
-        said = self.said(topology)
+        said = self.settings(topology)
         return tuple(Disk(name, 2**20, "ltfs") for name in said.tapes) if said else ()
 
     def problems(self, topology):
@@ -267,9 +266,9 @@ STORAGE.register(TapeKind.name, TapeKind())
 '''
 TAPED = '''
 import json, yaml
-from fenceline.model import damage, packetdamage
+from fenceline.model import common_impacts, packet_impacts
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
-from fenceline.model.storage import kinds_in
+from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.capabilities import offers
 from fenceline.storage.mounting import mount_of
 from fenceline.guest.seed import Seed
@@ -284,13 +283,13 @@ try:
 except TopologyError as error:
     problem = str(error)
 seed = Seed()
-for kind in kinds_in(topology):
+for kind in storage_kinds_in(topology):
     kind.seed(topology, "rs-01", seed, "")
 mount = mount_of(topology, topology.services["web"].filesystem)
 print(json.dumps([topology.storage_host("web"), mount.device, {"rewinding", "packets tape"} <= offers(topology),
                   "there is no tape 'lost' in storage.tapes.tapes" in problem, seed.setup,
-                  sorted(damage.machine_lost(topology, "san-01").victims),
-                  sorted(packetdamage.kind_lost(topology, "storage", "tape", 100).stopped),
+                  sorted(common_impacts.machine_lost(topology, "san-01").victims),
+                  sorted(packet_impacts.kind_lost(topology, "storage", "tape", 100).stopped),
                   "tape" in topology_schema()["$defs"]["Filesystem"]["properties"]]))
 '''
 

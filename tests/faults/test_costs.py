@@ -14,7 +14,6 @@ from fenceline.faults import FAULTS
 from fenceline.judge import build_history, check
 from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.judge.timeline.fault_records import serves_clients
-from fenceline.judge.oldlogs import _SAY, old_cost
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
@@ -36,7 +35,7 @@ def cases(*, owed: bool | None = None) -> tuple:
     owed, if that is said."""
     if owed is not None:
         return tuple((cast, fault, title) for cast, fault, title in cases()
-                     if (exemption_reason(cast.topology, cast.service, fault.costs(cast.topology)) is None) is owed)
+                     if (exemption_reason(cast.topology, cast.service, fault.impact(cast.topology)) is None) is owed)
     return tuple((cast, fault, f"{where}: {name} {sample}") for name in shipped() for sample in samples(FAULTS[name])
                  for where, cast in CASTS.items() if (fault := fault_from_sample(cast, name, sample)) is not None)
 
@@ -51,7 +50,7 @@ def outage(cast: RoleMap, fault, seconds: int, fenced: str | None = None) -> lis
     add(0, "scenario", None, "scenario.begin", name="x", feature="x", tags=[], seed=1)
     add(1, "scenario", None, "ready", service=cast.service)
     add(4, "fault", None, "fault.begin", id=1, fault=fault.name, targets=list(fault.targets),
-        params=dataclasses.asdict(fault), cost=fault.costs(cast.topology).as_dict())
+        params=dataclasses.asdict(fault), cost=fault.impact(cast.topology).as_dict())
     if fenced:
         add(4.5, "bmc", fenced, "bmc.request", action="off")
     back = 5 + seconds + 1
@@ -105,7 +104,7 @@ def test_a_slow_device_adds_its_seconds_and_no_more(seconds, verdict):
 
 def test_a_cost_survives_the_log():
     for cast, fault, title in cases():
-        cost = fault.costs(cast.topology)
+        cost = fault.impact(cast.topology)
         assert Impact.from_dict(cost.as_dict()) == cost, title
 
 
@@ -116,25 +115,14 @@ def test_costs_are_lenient_to_names_that_there_are_not():
         for sample in samples(FAULTS[name]):
             fault = fault_from_sample(nowhere, name, sample)
             if fault is not None:
-                fault.costs(topology)
+                fault.impact(topology)
 
 
 def test_the_judge_knows_no_fault_by_its_name():
-    """But for the table of old logs. What a machine or its fencing device did, and how a member is, has a few words of
-    its own."""
+    """A few fault names are also power-off reasons, fence device actions or member states."""
     acts = {"panic", "reboot", "reset", "standby", "maintenance"}
     judge = Path(__file__).parents[2] / "harness" / "fenceline" / "judge"
-    known = [f"{path.name}:{node.lineno}: {node.value}" for path in sorted(judge.glob("*.py"))
-             if path.name != "oldlogs.py" for node in ast.walk(ast.parse(path.read_text()))
+    known = [f"{path.name}:{node.lineno}: {node.value}" for path in sorted(judge.rglob("*.py"))
+             for node in ast.walk(ast.parse(path.read_text()))
              if isinstance(node, ast.Constant) and node.value in FAULTS.keys() - acts]
     assert not known
-
-
-def test_logs_of_old_are_judged_by_what_the_faults_said_then():
-    """Whoever changes what a fault costs need not change what the logs of before are judged by; then its case here is
-    to go."""
-    for cast, fault, title in cases():
-        if fault.name not in _SAY or fault.name == "near-quorum":  # whose log does not say who was stopped
-            continue
-        params = dataclasses.asdict(fault)
-        assert old_cost(cast.topology, fault.name, fault.targets, params) == fault.costs(cast.topology), title

@@ -12,6 +12,7 @@ from fenceline.model.event import Event
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult
+from tests.judge.impacts import impact_of
 
 BASE_NS = 5_000_000_000_000  # a monotonic clock does not start with the log
 VIP, MOUNT, PORT = "192.168.98.244", "/srv/www", 80
@@ -139,9 +140,10 @@ class Log:
     def fault(self, t: float, name: str, *targets: str, id: int = 1, confirmed: bool = True,
               healed: float | None = None, cost: Impact | None = None, ending: Mapping[str, Any] | None = None,
               **params: Any) -> Log:
-        """Without ``cost`` as the logs of old: what it costs is known by its name. ``ending``: how it ends where nobody
-        heals it, as ``fenceline.faults.base.ending_fields`` tells it."""
-        told = dict(ending or {}) | ({} if cost is None else {"cost": cost.as_dict()})
+        """Without ``cost``, the impact is that of the real fault (see ``impact_of``). ``ending`` holds the event data
+        that says how the fault ends if it is not healed."""
+        impact = impact_of(self.topology, name, targets, params) if cost is None else cost
+        told = dict(ending or {}) | {"cost": impact.as_dict()}
         self.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **told)
         self.add(t + 0.02, "fault", None, "fault.injected", id=id)
         if confirmed:
@@ -158,7 +160,7 @@ class Log:
             self.request(begin + step * every, took, True, node)
         return self
 
-    def bad_sectors(self, begin: float, end: float, took: float = 1.0, every: float = 0.02) -> Log:
+    def bad(self, begin: float, end: float, took: float = 1.0, every: float = 0.02) -> Log:
         """Requests that fail ``took`` s later."""
         for step in range(round((end - begin) / every)):
             self.request(begin + step * every, took, False)
@@ -217,7 +219,7 @@ def green(about: Topology | None = None) -> Log:
     log.add(5.5, "scenario", None, "step", text="the heartbeat is cut", status="passed", error=None, seconds=0.5)
     log.quorum(6.2, B, True, B).quorum(6.2, A, True, A)
     log.bmc(7.0, A, "reset", took=0.12).off(7.1, A).power(7.2, A, "on")
-    log.bad_sectors(7.1, 10.2)
+    log.bad(7.1, 10.2)
     log.mount(9.0, B).vip(9.5, B).arp(9.52, B, "gratuitous").listen(10.1, B)
     log.good(10.2, 25, B)
     for second in range(11, 25):

@@ -41,7 +41,7 @@ class Night(Log):
         """A fault, with what it really costs and how it ends."""
         self.faults += 1
         fault = make_fault(name, **params)
-        return self.fault(t, name, *fault.targets, id=self.faults, healed=healed, cost=fault.costs(self.topology),
+        return self.fault(t, name, *fault.targets, id=self.faults, healed=healed, cost=fault.impact(self.topology),
                           ending=ending_fields(fault, self.topology))
 
     def sees(self, t: float, *members: str, quorate: bool = True) -> Night:

@@ -43,9 +43,9 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
     ("a pause that is short beside the budget", base(load=False).good(0.1, 10, A).good(12, 30, A), PASS, ""),
     ("many of them", base(load=False).good(0.1, 3, A).good(5, 8, A).good(10, 12, A).good(14, 16, A).good(18, 20, A)
         .good(22, 24, A).good(26, 30, A), BROKEN, "for 12.1 s in all"),
-    ("stalled while requests waited", base(load=False).good(0.1, 10, A).bad_sectors(10, 12, took=2).good(15, 30, A), BROKEN,
+    ("stalled while requests waited", base(load=False).good(0.1, 10, A).bad(10, 12, took=2).good(15, 30, A), BROKEN,
      "stalled for 3.0 s from 11.980 s"),
-    ("a client that waits for each answer", base(load=False).good(0.1, 10, A).bad_sectors(10, 20, took=2, every=2.02)
+    ("a client that waits for each answer", base(load=False).good(0.1, 10, A).bad(10, 20, took=2, every=2.02)
         .good(20.2, 30, A), PASS, ""),
     ("its own word for it", base().add(9, "client", None, "observer.stall", seconds=2.6), BROKEN, "2.6 s"),
     ("a short stall", base().add(9, "client", None, "observer.stall", seconds=1.7), PASS, ""),
@@ -101,7 +101,7 @@ def test_what_the_tear_down_does_is_not_held_against_the_run():
 ])
 def test_a_cluster_that_never_was_ready_as_it_shot_itself_is_no_failure_of_the_harness(what, shots, awaited, verdict):
     """Seen: a watchdog shorter than the quorum device takes: both reset themselves every ten seconds, and BROKEN."""
-    log = Log().baseline().bad_sectors(0.1, 15).ticks(0, 2.9, A, B)
+    log = Log().baseline().bad(0.1, 15).ticks(0, 2.9, A, B)
     for at in shots:
         log.off(at, A, "watchdog").power(at + 4, A, "on").ticks(at + 4.5, min(at + 5.9, 15), A)
     log.ticks(3, 15, B).ticks(max(shots) + 4.5, 15, A)

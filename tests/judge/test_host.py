@@ -61,7 +61,7 @@ def test_a_budget_that_the_host_ate_is_no_promise_of_the_clusters(name, share, v
 def test_a_budget_that_the_host_ate_in_several_outages_together(share, verdict):
     log = cut(base()).good(5.5, 6, A, every=.1)
     for begin in (6, 18):
-        log.bad_sectors(begin, begin + 8, every=.1).good(begin + 8, begin + 12, A, every=.1)
+        log.bad(begin, begin + 8, every=.1).good(begin + 8, begin + 12, A, every=.1)
     finding = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert "did not answer 2 times" in finding.reason and ("the host took" in finding.reason) == (share is not None)

@@ -98,7 +98,7 @@ def base(nodes: int = 2) -> Log:
 
 def outage(log: Log, end: float, begin: float = 5.0, until: float = 300.0, who: str = B) -> Log:
     """web is away from ``begin`` to ``end``, and answers on ``who`` then; the log ends at ``until``."""
-    return log.good(0, begin, A, every=.1).bad_sectors(begin, end, took=.001, every=.1).good(
+    return log.good(0, begin, A, every=.1).bad(begin, end, took=.001, every=.1).good(
         end, until, who, every=.1).end(until)
 
 
@@ -248,7 +248,7 @@ def test_nor_is_a_service_away_for_a_moment_again_and_again(times, verdict):
     """Nothing had befallen it, and each time was too short to be judged by itself."""
     log = base().fault(5, "clock-step", B, healed=8, cost=Impact())
     for begin in range(10, 10 + 5 * times, 5):
-        log.good(begin, begin + 4.2, A).bad_sectors(begin + 4.2, begin + 5, took=0.01)
+        log.good(begin, begin + 4.2, A).bad(begin + 4.2, begin + 5, took=0.01)
     finding = log.good(10 + 5 * times, 60, A).end(60).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert "did not answer 8 times" in finding.reason or verdict is PASS
@@ -304,7 +304,7 @@ def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, s
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
-    finding = log.listen(6, A, False).good(0, 6, A).bad_sectors(6, 299, every=1).end(300).check("liveness at the end")
+    finding = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).check("liveness at the end")
     assert finding.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in finding.reason
 
 
@@ -316,7 +316,7 @@ def test_a_slow_machine_may_take_longer_to_come_back():
 
 
 def test_the_longest_outage_is_named():
-    log = base().good(0, 3, A).bad_sectors(3, 4).good(4, 6, A).bad_sectors(6, 9).good(9, 12, A).end(12)
+    log = base().good(0, 3, A).bad(3, 4).good(4, 6, A).bad(6, 9).good(9, 12, A).end(12)
     assert "3.020 s" in log.check("liveness at the end").reason
 
 
@@ -343,7 +343,7 @@ def test_a_record_that_was_under_way_at_the_end_tells_nothing():
 
 def test_a_service_that_has_only_just_come_back_may_have_a_record_under_way():
     log = base().fault(12, "hang", A, cost=Impact(victims=frozenset({A}))).append(11.8, 1, A)
-    log.good(0, 12, A, every=.1).bad_sectors(12, 17).good(17, 18, A, every=.1)
+    log.good(0, 12, A, every=.1).bad(12, 17).good(17, 18, A, every=.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
     assert log.check("liveness at the end").verdict is PASS
 
@@ -351,7 +351,7 @@ def test_a_service_that_has_only_just_come_back_may_have_a_record_under_way():
 def test_two_outages_between_two_records_are_none_of_its_own():
     """It was back for a moment when the next fault came."""
     log = base().fault(10, "hang", A, cost=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=.1)
-    log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad_sectors(10, 17).good(17, 18, B, every=.1).bad_sectors(18, 25)
+    log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=.1).bad(18, 25)
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
     finding = log.good(25, 60, A, every=.1).append(26.1, 20, A).end(60).check("liveness at the end")
@@ -367,7 +367,7 @@ def times(count: int, each: float, budget: float = 10.0, second_fault: bool = Fa
         begin = 10 + number * (each + 4)
         if second_fault and number == count - 1:
             log.fault(begin - 1, "hang", A, id=2, cost=Impact(victims=frozenset({A})))
-        log.bad_sectors(begin, begin + each, took=0.01).good(begin + each, begin + each + 4, B)
+        log.bad(begin, begin + each, took=0.01).good(begin + each, begin + each + 4, B)
     return log.end(10 + count * (each + 4))
 
 
@@ -419,7 +419,7 @@ def test_what_is_owed_and_who_may_be_fenced(what, about, cost, owed, victims):
 @pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
 def test_a_node_that_is_out_of_files_or_processes_needs_another_one_to_take_over(name, others, owed):
     """Found by chaos: the standby's Pacemaker was stopped, and the service was demanded of who could open no file."""
-    assert (exemption_reason(topology(2), "web", make_fault(name, node=A).costs(topology(2)) | others) is None) is owed
+    assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is owed
 
 
 def left_alone(**cost) -> Log:
@@ -455,7 +455,7 @@ def test_what_is_left_alone_is_excused_only_if_something_befell_it(what, log, ve
 def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
     """Seen: of three nodes the one that was to shoot had no cable to the devices, and nobody else did."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
-    finding = build(log.bad_sectors(5, 40, every=0.5)).end(42).check("liveness at the end")
+    finding = build(log.bad(5, 40, every=0.5)).end(42).check("liveness at the end")
     assert finding.verdict is FAIL and (f"{A}, which had it, was missed and never fenced" in finding.reason) == said
 
 
@@ -469,7 +469,7 @@ def test_who_is_known_to_be_fenced_need_not_be_fenced_again(answered, what, verd
     if answered:
         log.bmc(7.5, A, "status")
     log.fault(8, "fence-device-dead", A, id=2, cost=Impact(**what))
-    finding = log.bad_sectors(5, 100, every=.2).end(100).check("liveness at the end")
+    finding = log.bad(5, 100, every=.2).end(100).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
 
 
@@ -506,9 +506,9 @@ def test_a_fault_elsewhere_excuses_no_node_that_is_silent_while_the_others_write
 @pytest.mark.parametrize(("silent", "verdict"), [(20, PASS), (50, FAIL)])
 def test_what_took_a_service_away_from_its_node_is_felt_where_it_went_only_for_a_moment(silent, verdict):
     """The other node stays off; where the service is now, all is well."""
-    log = base().fault(10, "power-off", A, cost=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad_sectors(10, 14)
+    log = base().fault(10, "power-off", A, cost=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
-    finding = log.bad_sectors(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")
+    finding = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")
     assert finding.verdict is verdict, finding.reason
     assert "has nothing to do with it" in finding.reason or verdict is PASS
 

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from fenceline.core.clock import SECOND
-from fenceline.judge import build_history; from fenceline.judge.timeline import outages
+from fenceline.judge import build_history, outages
 from fenceline.judge.timeline.outages import PHASES
 from fenceline.judge.timeline.requests import Request, outage_gaps
 from fenceline.model.load import load_topology
@@ -33,83 +33,83 @@ def base() -> Log:
 
 @pytest.mark.parametrize(("what", "log", "expected"), [
     ("none", base().good(0, 10, A), []),
-    ("a second of failures", base().good(0, 4, A).bad_sectors(4, 5).good(5, 10, A), [1.02]),
-    ("refused at once", base().good(0, 4, A).bad_sectors(4, 5, took=.001).good(5, 10, A), [1.02]),
-    ("one failed request", base().good(0, 4, A).bad_sectors(4, 4.02, took=.001).good(4.02, 10, A), [.04]),
+    ("a second of failures", base().good(0, 4, A).bad(4, 5).good(5, 10, A), [1.02]),
+    ("refused at once", base().good(0, 4, A).bad(4, 5, took=.001).good(5, 10, A), [1.02]),
+    ("one failed request", base().good(0, 4, A).bad(4, 4.02, took=.001).good(4.02, 10, A), [.04]),
     ("one that was given up late", base().good(0, 10, A).request(4.01, 1, False), [.02]),
-    ("two", base().good(0, 3, A).bad_sectors(3, 4).good(4, 6, A).bad_sectors(6, 6.5).good(6.5, 10, A), [1.02, .52]),
+    ("two", base().good(0, 3, A).bad(3, 4).good(4, 6, A).bad(6, 6.5).good(6.5, 10, A), [1.02, .52]),
     ("a slow answer is an answer", base().good(0, 4, A).good(4, 7, A, took=.8).good(7, 10, A), []),
     ("answers that come one by one, late", base().good(0, 4, A).good(4, 9, A, took=.9, every=.95).good(9.5, 12, A), []),
     ("an answer after more than a second is none", base().good(0, 4, A).request(4, 1.5, True, A).good(5.6, 9, A),
      [1.516]),
     ("one slow answer among quick ones", base().good(0, 10, A).request(4.01, 1.5, True, A), []),
     ("the harness did not ask", base().good(0, 4, A).good(4.6, 10, A), []),
-    ("to the end", base().good(0, 4, A).bad_sectors(4, 9).end(10), [6.016]),
-    ("never answered", base().bad_sectors(1, 9).end(10), [9.0]),
-    ("before it was ready", Log().baseline().good(0, 1, A).bad_sectors(1, 2).good(2, 9, A).ready(5), []),
-    ("before its first good answer", base().bad_sectors(0, 3).good(3, 9, A), []),
-    ("after the scenario", base().good(0, 4, A).end(4).bad_sectors(4.1, 9), []),
+    ("to the end", base().good(0, 4, A).bad(4, 9).end(10), [6.016]),
+    ("never answered", base().bad(1, 9).end(10), [9.0]),
+    ("before it was ready", Log().baseline().good(0, 1, A).bad(1, 2).good(2, 9, A).ready(5), []),
+    ("before its first good answer", base().bad(0, 3).good(3, 9, A), []),
+    ("after the scenario", base().good(0, 4, A).end(4).bad(4.1, 9), []),
 ])
 def test_what_counts_as_an_outage(what, log, expected):
     assert [round(outage.seconds, 3) for outage in of(log)] == expected
 
 
 def test_an_outage_lasts_from_the_last_good_reply_to_the_first():
-    outage, = of(base().good(0, 4, A).bad_sectors(4, 6).good(6, 9, B))
+    outage, = of(base().good(0, 4, A).bad(4, 6).good(6, 9, B))
     assert (outage.start_ns, outage.end_ns) == (ns(3.98 + .004), ns(6.004))
     assert (outage.owner_before, outage.owner_after) == (A, B)
 
 
 def test_a_request_that_waited_in_an_outage_but_failed_after_it_makes_no_other():
-    log = base().good(0, 4, A).bad_sectors(4, 5.99, took=1).good(6, 9, A)
+    log = base().good(0, 4, A).bad(4, 5.99, took=1).good(6, 9, A)
     assert len(of(log)) == 1
 
 
 def test_a_request_that_was_sent_just_before_the_last_good_reply_makes_no_other():
-    log = base().good(0, 4, A).request(3.979, 1.0, False).bad_sectors(4, 6).good(6, 9, A)
+    log = base().good(0, 4, A).request(3.979, 1.0, False).bad(4, 6).good(6, 9, A)
     assert [round(outage.seconds, 3) for outage in of(log)] == [2.02]
 
 
 def test_an_open_outage_has_no_end():
-    outage, = of(base().good(0, 4, A).bad_sectors(4, 9).end(10))
+    outage, = of(base().good(0, 4, A).bad(4, 9).end(10))
     assert outage.end_ns is None
     assert phases(outage) == {"no reply": 6.016}
 
 
 def test_the_error_bound_is_one_probe_and_the_stamps():
-    outage, = of(base().good(0, 4, A).bad_sectors(4, 6).good(6, 9, A))
+    outage, = of(base().good(0, 4, A).bad(4, 6).good(6, 9, A))
     # up to the first lost question, which may have been under way for 4 ms; back since the last lost one; stamps
     assert outage.plus_minus == pytest.approx((0.016 + 0.004 + 0.001) + (0.02 + 0.004 + 0.001))
 
 
 def test_a_service_that_stalls_now_and_then_may_have_been_there_for_as_long_as_its_stalls():
-    stalled = base().good(0, 2, A).request(2.001, 0.09, True, A).good(2.1, 4, A).bad_sectors(4, 6).good(6, 9, A)
+    stalled = base().good(0, 2, A).request(2.001, 0.09, True, A).good(2.1, 4, A).bad(4, 6).good(6, 9, A)
     outage, = of(stalled)
     assert outage.plus_minus == pytest.approx((0.016 + 0.09 + 0.001) + (0.02 + 0.004 + 0.001))
 
 
 def test_a_client_that_asks_seldom_knows_less():
-    log = base().good(0, 4, A).bad_sectors(4, 8.5, took=1, every=1.02).good(9, 12, A)
+    log = base().good(0, 4, A).bad(4, 8.5, took=1, every=1.02).good(9, 12, A)
     outage, = of(log)
     assert outage.plus_minus == pytest.approx((4 + 0.004 - 3.984 + 0.001) + (9.004 - 7.06 + 0.001))
 
 
 def test_an_answer_whose_packets_were_repeated_does_not_widen_the_bound():
-    log = base().good(0, 4, A).bad_sectors(4, 4.9).request(4.91, 0.991, True, A).bad_sectors(4.93, 5.9).good(5.9, 9, A)
+    log = base().good(0, 4, A).bad(4, 4.9).request(4.91, 0.991, True, A).bad(4.93, 5.9).good(5.9, 9, A)
     outage, = of(log)
     assert outage.seconds == pytest.approx(5.901 - 3.984, abs=0.002)
     assert outage.plus_minus < 0.1
 
 
 def test_the_owner_is_who_had_the_address_where_replies_do_not_say():
-    log = base().good(0, 4, None).vip(4.1, A, False).bad_sectors(4, 6).vip(5, B).good(6, 9, None)
+    log = base().good(0, 4, None).vip(4.1, A, False).bad(4, 6).vip(5, B).good(6, 9, None)
     outage, = of(log)
     assert (outage.owner_before, outage.owner_after) == (A, B)
 
 
 def failover(log: Log) -> Log:
     """Power of rs-01 cut at 4 s."""
-    log.good(0, 4, A).bad_sectors(4, 12).good(12, 15, B)
+    log.good(0, 4, A).bad(4, 12).good(12, 15, B)
     return log.off(4, A, "power_off").quorum(5.2, B, True, B).bmc(6, A, "off", took=.5)
 
 
@@ -123,13 +123,13 @@ def test_the_phases_of_a_power_cut():
 
 
 def test_quorum_that_came_later_than_the_membership():
-    log = base().good(0, 4, A).bad_sectors(4, 12).good(12, 15, B).off(4, A, "power_off")
+    log = base().good(0, 4, A).bad(4, 12).good(12, 15, B).off(4, A, "power_off")
     log.quorum(5.2, B, False, B).quorum(7.2, B, True, B).mount(9, B)
     assert phases(of(log)[0]) == {"detect": 1.216, "quorum": 2.0, "storage": 1.8, "first reply": 3.004}
 
 
 def test_fenced_by_a_power_off():
-    log = base().good(0, 4, A).bad_sectors(4, 12).good(12, 15, B).power(4, A, "paused")
+    log = base().good(0, 4, A).bad(4, 12).good(12, 15, B).power(4, A, "paused")
     log.quorum(5.2, B, True, B).bmc(6, A, "reset", took=2).off(7, A).mount(9, B)
     assert phases(of(log)[0]) == {"detect": 1.216, "fence": 1.8, "storage": 2.0, "first reply": 3.004}
 
@@ -161,13 +161,13 @@ def test_a_report_that_trails_the_first_reply_is_still_part_of_it():
 
 
 def test_a_service_killed_and_restarted_in_place():
-    log = base().good(0, 4, A).listen(4.05, A, False).bad_sectors(4, 7, took=.001).listen(6.9, A).good(7, 9, A)
+    log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=.001).listen(6.9, A).good(7, 9, A)
     # a port that closes is the fault itself: the first reaction that is seen is the new one
     assert phases(of(log)[0]) == {"detect": 2.916, "first reply": .104}
 
 
 def test_a_clean_move():
-    log = base().good(0, 4, A).bad_sectors(4, 8, took=.001).good(8, 9, B)
+    log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B)
     log.listen(4.1, A, False).vip(4.5, A, False).mount(5, A, False).mount(6, B).vip(7, B).listen(7.5, B)
     assert phases(of(log)[0]) == {"detect": .516, "storage": 1.5, "vip": 1.0, "service": .5, "first reply": .504}
 
@@ -187,18 +187,18 @@ def test_what_belongs_to_others_is_left_out():
 
 
 def test_a_move_within_a_membership_that_shrank_elsewhere_is_no_detection():
-    log = base().good(0, 4, A).bad_sectors(4, 8, took=.001).good(8, 9, B)
+    log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B)
     log.quorum(4.2, B, True, A, B).vip(5, A, False).vip(7, B)
     assert phases(of(log)[0])["detect"] == 1.016
 
 
 def test_a_report_that_trails_is_the_first_reaction_too():
-    log = base().good(0, 4, A).listen(4.05, A, False).bad_sectors(4, 7, took=.001).listen(7.06, A).good(7, 9, A)
+    log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=.001).listen(7.06, A).good(7, 9, A)
     assert phases(of(log)[0]) == {"detect": 3.02}
 
 
 def test_a_step_at_the_very_edge_takes_all_or_nothing():
-    log = base().good(0, 4, A).bad_sectors(4, 8, took=.001).good(8, 9, B).off(3.984, A).mount(8.004, B, late=0)
+    log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B).off(3.984, A).mount(8.004, B, late=0)
     assert phases(of(log)[0]) == {"detect": 4.02}
 
 
@@ -211,7 +211,7 @@ def test_a_gap_of_a_quarter_second_needs_a_request_that_took_too_long():
 def test_linear_enough_for_a_long_log():
     log = base()
     for minute in range(20):
-        log.good(minute * 60, minute * 60 + 50, A).bad_sectors(minute * 60 + 50, minute * 60 + 60)
+        log.good(minute * 60, minute * 60 + 50, A).bad(minute * 60 + 50, minute * 60 + 60)
     assert len(log.events) > 60_000
     assert len(of(log)) == 20
 
@@ -233,7 +233,7 @@ def test_the_last_answer_may_come_at_the_moment_at_which_its_director_loses_its_
         log.add(t, "guest", node, "address", 0, ip="192.168.70.200", device="eth1", present=True)
     log = Log(about).power(0, first, "on", baseline=True).ready(0.5)
     address(log, 0.1, first)
-    log.good(0.2, 2, "www1", took=0.02).power(2, first, "off", why="power_off").bad_sectors(2, 2.5, took=0.001)
+    log.good(0.2, 2, "www1", took=0.02).power(2, first, "off", why="power_off").bad(2, 2.5, took=0.001)
     address(log, 2.5, second)
     lost, = of(log.good(2.52, 5, "www1"))
     assert (lost.owner_before, lost.owner_after) == (first, second)

@@ -36,7 +36,7 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
     if data is not None:
         log.data(data, B)
     log.fault(10, "power-cut", A, cost=Impact(lost=frozenset({A}))).off(10, A, "power_off").quorum(11, B, True, B)
-    log.mount(12, B).vip(12.2, B).listen(12.8, B).bad_sectors(10, 13, took=0.5, every=0.1).good(13, 40, B, every=0.1)
+    log.mount(12, B).vip(12.2, B).listen(12.8, B).bad(10, 13, took=0.5, every=0.1).good(13, 40, B, every=0.1)
     return log.other(again, B) if again is not None else log
 
 

@@ -49,7 +49,7 @@ def hung() -> Log:
     log = Log().baseline().agent_settings(0.05).ready(2).good(0.1, 5, A).routed_replies(0.1, 4.9, A).ticks(0.1, 5, A)
     log.fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]}).power(5, A, "paused")
     log.quorum(6.2, B, True, B).bmc(7, A, "off").off(7.1, A).mount(7.5, B).vip(7.7, B).arp(7.72, B, "gratuitous")
-    log.sent(7.72, B).listen(8, B).bad_sectors(5.02, 8, took=0.5, every=0.1).good(8.1, 20, B).routed_replies(8.2, 20, B)
+    log.sent(7.72, B).listen(8, B).bad(5.02, 8, took=0.5, every=0.1).good(8.1, 20, B).routed_replies(8.2, 20, B)
     log.power(10, A, "on").agent(12, A).quorum(12.5, A, True, A, B).quorum(12.5, B, True, A, B).ticks(12, 30, A)
     log.fault(20, "move", B, id=2, healed=25, cost=Impact(disturbed=frozenset({"web"})))
     log.listen(20.2, B, False).vip(20.3, B, False).mount(20.5, B, False).mount(20.8, A).vip(21, A).listen(21.3, A)

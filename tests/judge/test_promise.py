@@ -28,7 +28,7 @@ def no_second_coffee(history):
 def coffee(monkeypatch):
     """A house with a promise more, that is one of safety."""
     INVARIANTS.load()
-    monkeypatch.setattr(INVARIANTS, "_there", dict(INVARIANTS._items))
+    monkeypatch.setattr(INVARIANTS, "_items", dict(INVARIANTS._items))
     invariant("no second coffee", order=15, safety=True, step_text="nobody had a second coffee",
             violated_when="somebody had two cups")(no_second_coffee)
 

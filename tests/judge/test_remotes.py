@@ -20,7 +20,7 @@ def log(holder: str | None, cut: str = SECOND) -> Log:
     """``holder`` has the connection, and 10 s later the remote node is not heard by ``cut`` any more."""
     about = load_topology("web-remote")
     resource = {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}
-    cost = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").costs(about)
+    cost = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").impact(about)
     return Log(about).add(5, "stack", FIRST, "state", resources=[resource]).fault(
         10, "one-way", REMOTE, cut, cost=cost)
 
@@ -83,7 +83,7 @@ def told(log: Log, t: float, holder: str | None) -> Log:
 
 
 def standby(log: Log, t: float) -> Log:
-    return log.fault(t, "standby", FIRST, id=2, cost=make_fault("standby", node=FIRST).costs(log.topology))
+    return log.fault(t, "standby", FIRST, id=2, cost=make_fault("standby", node=FIRST).impact(log.topology))
 
 
 def standby_before() -> Log:
@@ -131,7 +131,7 @@ def fenced_before() -> Log:
     return serving(log, 8.6, False)
 
 
-CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").costs(load_topology("web-remote"))
+CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_topology("web-remote"))
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [

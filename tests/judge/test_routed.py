@@ -18,7 +18,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 def moved(budget: float = 10.0) -> Log:
     """rs-01 loses its power at 10 s, rs-02 answers from 14 s on; the first client's outage is 4 s."""
     log = Log(topology(budget=budget)).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off")
-    return log.good(0.1, 10, A).bad_sectors(10, 14).good(14, 60, B).routed_replies(0.1, 10, A)
+    return log.good(0.1, 10, A).bad(10, 14).good(14, 60, B).routed_replies(0.1, 10, A)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -47,14 +47,14 @@ def test_a_log_of_before_there_was_such_a_client_is_not_judged():
 
 def test_where_the_others_were_away_for_longer_it_has_a_moment_more_and_no_longer():
     def log():
-        return (Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad_sectors(10, 40)
+        return (Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
                 .good(40, 60, B).routed_replies(0.1, 10, A))
     assert log().routed_replies(10, 40.5, None).routed_replies(41, 60, B).end(60).check(CHECK).verdict is PASS
     assert log().routed_replies(10, 46, None).routed_replies(46, 60, B).end(60).check(CHECK).verdict is FAIL
 
 
 def test_where_nobody_is_served_the_others_outage_decides():
-    log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad_sectors(10, 60).routed_replies(0.1, 10, A)
+    log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
     finding = log.routed_replies(10, 60, None).end(60).check(CHECK)
     assert finding.verdict is PASS
     assert finding.reason == "web was away to the end, and not for them alone"  # "was back within 60.5 s", it said

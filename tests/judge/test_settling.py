@@ -123,7 +123,7 @@ def test_who_was_fenced_may_fence_when_it_is_back(what, waits, later, due):
 
 def test_an_open_outage_is_waited_for_until_its_budget_is_used_up():
     """So that liveness never ends a fraction of a second before it is decided."""
-    log = base().good(0, 5, A).bad_sectors(5, 20, took=0.001).end(20)
+    log = base().good(0, 5, A).bad(5, 20, took=0.001).end(20)
     (what, due), = matters(log, 12)
     assert what == "web, which does not answer"
     assert 15 < due < 16  # the budget, what it may be off, and half a second
@@ -140,8 +140,8 @@ def test_a_service_that_answers_and_takes_no_record_is_waited_for_too():
 
 def test_an_outage_that_is_excused_or_expected_is_not_waited_for():
     both = costs(costs(base().good(0, 5, A), 5, "power-off", A, lost=[A]), 5, "power-off", B, lost=[B], id=2)
-    assert matters(both.bad_sectors(5.1, 12, took=0.001), 12) == []
-    log = base().good(0, 5, A).bad_sectors(5, 12, took=0.001)
+    assert matters(both.bad(5.1, 12, took=0.001), 12) == []
+    log = base().good(0, 5, A).bad(5, 12, took=0.001)
     assert matters(log.add(0.6, "scenario", None, "expect", outage="web", why="so"), 12) == []
 
 

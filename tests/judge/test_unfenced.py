@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from fenceline.faults.commands import FencingOff
-from fenceline.faults.cluster_software import ComponentStop
+from fenceline.faults.admin.commands import FencingOff
+from fenceline.faults.admin.cluster_software import ComponentStop
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.pending import pending_items
 from fenceline.judge.invariants.lost_members import unfenced_losses
@@ -85,14 +85,14 @@ def test_a_device_that_is_mended_is_asked_again_unless_the_cluster_has_given_up(
 
 def test_while_fencing_is_switched_off_nobody_is_fenced():
     log, about = without_standby(), topology(3)
-    log.fault(3, "fencing-off", id=2, cost=FencingOff().costs(about))
+    log.fault(3, "fencing-off", id=2, cost=FencingOff().impact(about))
     assert log.end(100).check(NAME).verdict is PASS
     assert not pending_items(build_history([event for event in log.events if event.t_ns < ns(50)], about), ns(50))
 
 
 def test_who_had_stopped_its_resource_manager_in_order_is_not_fenced():
     """Pacemaker's peers have it down as expected, though corosync runs on, and don't mind when that ends."""
-    log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).costs(topology(3)))
+    log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).impact(topology(3)))
     assert log.end(100).check(NAME).verdict is PASS
 
 

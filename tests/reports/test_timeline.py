@@ -11,7 +11,8 @@ import pytest
 
 from fenceline.judge.timeline.outages import PHASES
 from fenceline.model.verdict import CheckResult, Judgement, Phase, Verdict
-from fenceline.report import timeline; from fenceline.report.drawing import palette
+from fenceline.report import timeline
+from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.frame import LEFT, RIGHT_EDGE, WIDTH, Frame
 from fenceline.report.drawing.svg import clean, fit, text_width, wrap
 from fenceline.report.timeline import timeline_png, timeline_svg

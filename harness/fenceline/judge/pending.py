@@ -16,12 +16,11 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
 from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, exemption_reason, unfenceable_nodes
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.timeline.fault_records import FaultRecord, scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
-from fenceline.judge.timeline.history import OFF, ON, History
+from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
-from fenceline.judge.invariants.liveness import ownership_outages, outage_deadline_ns, slowdown
+from fenceline.judge.invariants.liveness import ownership_outages, outage_deadline_ns
 from fenceline.judge.timeline.outages import outages, write_outages
 from fenceline.judge.timeline.remote_nodes import CONNECTION_TIMEOUT_S
 from fenceline.judge.timeline.requests import Request, availability_requests

@@ -139,7 +139,7 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
 
     Raises:
         OSError: If events.jsonl is missing, too large, or a link that leads out of the folder.
-        ValueError: If any other line is not an event.
+        ValueError: If any other line is not an event, or a fault has no recorded impact.
         fenceline.model.load.TopologyError: If the topology is missing or invalid.
     """
     folder = Path(folder)
@@ -156,7 +156,17 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
             if number == len(lines):
                 break
             raise ValueError(f"{folder / 'events.jsonl'}:{number}: {error}") from error
+    if _lacks_impact(events):
+        raise ValueError(f"{folder / 'events.jsonl'}: this log does not record the impact of its faults, so it can't be "
+                         "judged. It is from an older version of Fenceline: run the scenario again")
     return events, topology
+
+
+def _lacks_impact(events: list[Event]) -> bool:
+    """Return whether a fault was injected whose ``fault.begin`` event does not record its impact."""
+    injected = {str(event.data.get("id")) for event in events if event.kind == "fault.injected"}
+    return any(event.kind == "fault.begin" and "cost" not in event.data and str(event.data.get("id")) in injected
+               for event in events)
 
 
 def judge_folder(folder: Path | str) -> Judgement:

@@ -8,7 +8,7 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.fencing.bmc import bmc_settings
-from fenceline.judge import build_history, certain_outages; from fenceline.judge.timeline import outages
+from fenceline.judge import build_history, certain_outages, outages
 from fenceline.lab.control import ClusterInfo
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import free_addresses, management_address

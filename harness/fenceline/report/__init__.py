@@ -1,0 +1,1 @@
+"""Reports made from run folders: the timeline picture, HTML pages, Allure results, and statistics over many runs."""

@@ -14,7 +14,7 @@ from fenceline.core.paths import replace_file
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
-from fenceline.report.drawing import palette
+from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.client_lanes import draw_client
 from fenceline.report.drawing.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
 from fenceline.report.drawing.node_lanes import draw_node

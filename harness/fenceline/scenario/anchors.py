@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS
 from fenceline.model.event import Event, is_event, is_fencing
 from fenceline.observe.log import EventLog
 
@@ -137,7 +137,7 @@ class AnchoredAction:
         if problem is not None:
             name = f"anchored: {self.what}"
             self._log.record("fault", None, "fault.begin", {
-                "id": name, "fault": "anchored", "targets": [], "params": {"what": self.what}})
+                "id": name, "fault": "anchored", "targets": [], "params": {"what": self.what}, "cost": {}})
             self._log.record("fault", None, "fault.unconfirmed", {"id": name, "reason": problem})
 
 

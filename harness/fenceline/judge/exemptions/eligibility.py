@@ -9,9 +9,8 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import Causes
 from fenceline.judge.exemptions.survivability import coupled_services, exemption_reason
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.history import History, slowdown
 from fenceline.judge.timeline.impairment import Impairment
-from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.timeline.ownership import Interruption, LostBy, interruptions, ownership_keys
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict

@@ -13,9 +13,8 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import CLEAN_GAP_NS, TRUSTED_LATE_NS, Tally
-from fenceline.judge.timeline.history import Edge, Ended, History, Interval
+from fenceline.judge.timeline.history import Edge, Ended, History, Interval, slowdown
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
-from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict

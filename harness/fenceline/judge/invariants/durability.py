@@ -57,8 +57,8 @@ def no_lost_acknowledgement(history: History) -> CheckResult:
         note = f"{service}: {checked} acknowledged records are there, once and in order"
         lost = lost_records(history, service)
         if lost:
-            excuse = allowed_loss(history, service, lost, acknowledged)
-            note = (f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_id_range(lost)}), which the topology allows: {excuse.reason if excuse else ''}")
+            allowance = allowed_loss(history, service, lost, acknowledged)
+            note = (f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_id_range(lost)}), which the topology allows: {allowance.reason if allowance else ''}")
         notes.append(note)
     return tally.result("; ".join(notes) or "not judged: no client wrote to a ledger")
 
@@ -95,10 +95,10 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
                       without_records(read))
     acknowledged = _acknowledged_before(appends, read)
     lost = _missing(acknowledged, read)
-    excuse = allowed_loss(history, service, lost, acknowledged)
-    if lost and not (excuse and excuse.allowed):
+    allowance = allowed_loss(history, service, lost, acknowledged)
+    if lost and not (allowance and allowance.allowed):
         nodes = ", ".join(sorted({str(event.data.get("from")) for event in lost}))
-        tally.add(Verdict.FAIL, lost[0].t_ns, f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at {at}{'; ' + excuse.reason if excuse else ''}", *lost[:5],
+        tally.add(Verdict.FAIL, lost[0].t_ns, f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at {at}{'; ' + allowance.reason if allowance else ''}", *lost[:5],
                   without_records(read))
     _judge_thinned(history, tally, service, set(sent) | {number for number, _ in written}, read)
     _judge_order(history, tally, service, [sent[number] for number, _ in written if number in sent],

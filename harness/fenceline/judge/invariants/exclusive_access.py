@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, is_after, check_overlap
 from fenceline.judge.exemptions.vrrp_handover import later_owner_yielded, regained_after_pause, has_not_heard, is_handover_pending, is_handover, is_takeover_from_paused
-from fenceline.judge.timeline.history import OFF, ON, PAUSED, Edge, Ended, History, Interval, Key, describe_start
+from fenceline.judge.timeline.history import OFF, ON, PAUSED, Edge, Ended, History, Interval, Key, describe_start, POWER_CUT_ACTIONS
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.judge.timeline.scsi_reservations import writable_pieces
@@ -19,8 +19,6 @@ from fenceline.model.verdict import CheckResult, Verdict
 BMC_TOLERANCE_NS = SECOND
 #: The assumed age of a fencing request that was not observed.
 _ASSUMED_REQUEST_AGE_NS = 5 * SECOND
-#: The fence device actions that cut a node's power.
-POWER_CUT_ACTIONS = frozenset({"off", "cycle", "reset"})
 
 
 @invariant("single mount", order=10, safety=True, step_text="the file system was never mounted on two nodes",

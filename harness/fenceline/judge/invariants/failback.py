@@ -12,10 +12,9 @@ from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.exemptions.survivability import spans_nodes
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.eligibility import is_independent
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.history import History, slowdown
 from fenceline.judge.exemptions.host_load import judge_overrun
 from fenceline.judge.timeline.impairment import impairment_timeline, impairments_during
-from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.ownership import interruptions, owner_at
 from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import DECISION_S, Cause, Causes, Split, manual_change_spans
-from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS, POWER_CUT_ACTIONS
+from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS
 from fenceline.judge.timeline.node_losses import member_losses
 from fenceline.judge.invariants.interruption_causes import was_frozen
 from fenceline.judge.exemptions.failure_detection import was_detected

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.invariants.fencing_causes import fencings
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History, describe_start
+from fenceline.judge.timeline.history import History, describe_start, POWER_CUT_ACTIONS
 from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark
 from fenceline.model.event import Event, is_self_shutdown

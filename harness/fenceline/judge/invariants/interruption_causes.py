@@ -12,9 +12,8 @@ from fenceline.judge.timeline.resource_actions import action_begin_event
 from fenceline.judge.exemptions.causes import Cause, Causes, Split
 from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
 from fenceline.judge.exemptions.survivability import coupled_services, has_quorum, affects_service, required_services, exemption_reason
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import Ended, History, resource_key
+from fenceline.judge.timeline.history import Ended, History, resource_key, POWER_CUT_ACTIONS
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark

@@ -13,10 +13,9 @@ from fenceline.judge.invariants.unexplained_outages import judge_unexplained_out
 from fenceline.judge.exemptions.causes import Causes
 from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims, exemption_reason, spans_nodes
 from fenceline.judge.exemptions.survivability import surviving_partitions as quorate_parts
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.fault_records import fault_records, serves_clients
 from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
-from fenceline.judge.timeline.history import OFF, ON, History
+from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline, impairments_during
 from fenceline.judge.timeline.node_losses import fencing_outcome
@@ -157,11 +156,6 @@ def _limit_s(history: History, outage: Outage, exempt_until_ns: int | None, time
     budget_s = (history.topology.services[outage.service].failover_budget
                 + _declared_delay_s(outage, outage.end_ns or history.end_ns, timeline))
     return budget_s if exempt_until_ns is None else budget_s + _recovery_s(history, outage, exempt_until_ns, timeline)
-
-
-def slowdown(history: History) -> float:
-    """Return the factor by which the run's machines are slower than real ones."""
-    return next((float(event.data.get("slowdown", 1)) for event in history.events_of("ready")), 1.0)
 
 
 def _unfenced_remark(history: History, outage: Outage, until_ns: int) -> str:

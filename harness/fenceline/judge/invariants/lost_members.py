@@ -10,13 +10,11 @@ from collections.abc import Iterable, Iterator
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.exemptions.survivability import unfenceable_nodes
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import OFF, ON, History, resource_keys
+from fenceline.judge.timeline.history import OFF, ON, History, resource_keys, POWER_CUT_ACTIONS, slowdown
 from fenceline.judge.exemptions.host_load import judge_overrun
 from fenceline.judge.timeline.impairment import Impairment, fencing_within_s, impairment_timeline, impairments_during, impairment_spans
-from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.timeline.node_losses import (
     CONFIRMATION_TOLERANCE_NS,
     Loss,

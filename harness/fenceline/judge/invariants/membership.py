@@ -15,10 +15,9 @@ from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.exemptions.survivability import connected_partitions
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.history import History, slowdown
 from fenceline.judge.exemptions.host_load import host_delay_s
 from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.judge.invariants.liveness import slowdown
 from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark
 from fenceline.model.impact import Impact

@@ -10,9 +10,8 @@ from bisect import bisect_right
 from collections import defaultdict
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import OFF, Edge, Ended, History, Interval
+from fenceline.judge.timeline.history import OFF, Edge, Ended, History, Interval, POWER_CUT_ACTIONS
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.registry import invariant
 from fenceline.judge.invariants.drbd_replicas import judge_primaries

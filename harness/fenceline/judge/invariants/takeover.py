@@ -7,10 +7,9 @@ from collections.abc import Iterator
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.expected_outages import expected_outages, is_expected
 from fenceline.judge.exemptions.causes import Causes, manual_change_spans
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.eligibility import eligible_nodes, had_failed
-from fenceline.judge.timeline.history import OFF, History
+from fenceline.judge.timeline.history import OFF, History, POWER_CUT_ACTIONS
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline, impairment_spans
 from fenceline.judge.timeline.node_losses import CONFIRMATION_TOLERANCE_NS
 from fenceline.judge.registry import invariant

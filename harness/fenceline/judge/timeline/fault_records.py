@@ -10,15 +10,13 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS
 from fenceline.judge.exemptions.failure_detection import without_undetected_pauses
-from fenceline.judge.oldlogs import old_cost, once_unsaid
 from fenceline.judge.timeline.remote_nodes import without_connected_remotes
 from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import sbd_disks_lost
 from fenceline.model.event import Event, is_fencing
-from fenceline.model.topology import Service, Topology
+from fenceline.model.topology import Service
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +70,7 @@ def _build_records(history: History) -> tuple[FaultRecord, ...]:
     for event in history.events_of("fault.begin"):
         fault_id = str(event.data.get("id"))
         by_id[fault_id] = FaultRecord(fault_id, str(event.data.get("fault")), tuple(event.data.get("targets") or ()),
-                                  dict(event.data.get("params") or {}), event, _declared_impact(event, history.topology))
+                                  dict(event.data.get("params") or {}), event, Impact.from_dict(event.data.get("cost", {})))
     for event in history.events_of("fault.injected", "fault.confirmed", "fault.unconfirmed", "fault.healed",
                                "fault.unhealed"):
         record = by_id.get(str(event.data.get("id")))
@@ -82,13 +80,13 @@ def _build_records(history: History) -> tuple[FaultRecord, ...]:
             "fault.injected": {"injected_ns": event.t_ns},
             "fault.confirmed": {"confirmed_ns": event.t_ns},
             "fault.unconfirmed": {"unconfirmed": str(event.data.get("reason", "")),
-                                  "undone_ns": event.t_ns if event.data.get("undone") else None},
+                                  "given_up_ns": event.t_ns if event.data.get("undone") else None},
             "fault.healed": {"healed_ns": event.t_ns},
             "fault.unhealed": {"unhealed": str(event.data.get("reason", ""))},
         }[event.kind]
         by_id[record.id] = replace(record, **change)
     records = [_with_end(history, record) for record in by_id.values()]
-    return tuple(replace(record, cost=record.impact | _sbd_majority_impact(history, record, records)
+    return tuple(replace(record, impact=record.impact | _sbd_majority_impact(history, record, records)
                          | _unmanaged_departure_impact(history, record, records)) for record in records)
 
 
@@ -128,7 +126,7 @@ def _with_end(history: History, record: FaultRecord) -> FaultRecord:
     is_tolerated = (ended_ns or history.log_end_ns) - record.begin.t_ns < tolerated_ns
     impact = Impact() if is_tolerated else without_connected_remotes(history, record.impact, record.begin.t_ns, ended_ns or history.log_end_ns)
     impact = without_undetected_pauses(history, impact, record.begin.t_ns, record.injected_ns, ended_ns)
-    return replace(record, ended_ns=ended_ns, cost=_with_fencing_delay(history, impact, record.begin.t_ns, ended_ns))
+    return replace(record, ended_ns=ended_ns, impact=_with_fencing_delay(history, impact, record.begin.t_ns, ended_ns))
 
 
 def _with_fencing_delay(history: History, impact: Impact, begin_ns: int, ended_ns: int | None) -> Impact:
@@ -175,13 +173,6 @@ def returned_ns(history: History, node: str, since_ns: int) -> int | None:
     is_member = node in history.topology.cluster_nodes
     return next((event.t_ns for event in history.by_kind.get("quorum" if is_member else "agent.start", ())
                  if event.node == node and event.t_ns > on_ns and (not is_member or event.data["quorate"])), None)
-
-
-def _declared_impact(begin: Event, topology: Topology) -> Impact:
-    name, targets = str(begin.data.get("fault")), begin.data.get("targets") or ()
-    if "cost" in begin.data:
-        return Impact.from_dict(begin.data["cost"]) | once_unsaid(name, targets)
-    return old_cost(topology, name, targets, begin.data.get("params") or {})
 
 
 def serves_clients(service: Service) -> bool:

@@ -24,6 +24,8 @@ from fenceline.model.topology import Resource, Service, Topology
 BASELINE_NS = 2 * SECOND
 
 ON, PAUSED, OFF = "on", "paused", "off"
+#: The fence device actions that cut a node's power.
+POWER_CUT_ACTIONS = frozenset({"off", "cycle", "reset"})
 _POWER_STATES = {"power.on": ON, "power.resumed": ON, "power.paused": PAUSED, "power.off": OFF}
 
 #: ("mount", mountpoint), ("address", ip), ("listen", port), ("primary", DRBD resource), ("quorum", ""), ("power", "")
@@ -183,6 +185,11 @@ class History:
         """Return when the cluster was first reported ready, or None if it never was."""
         ready = self.by_kind.get("ready")
         return ready[0].t_ns if ready else None
+
+
+def slowdown(history: History) -> float:
+    """Return the factor by which the run's machines are slower than real ones."""
+    return next((float(event.data.get("slowdown", 1)) for event in history.events_of("ready")), 1.0)
 
 
 def describe_start(key: Key) -> str:

@@ -10,9 +10,8 @@ from itertools import islice, takewhile
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.replica_states import ReplicaStates
 from fenceline.judge.exemptions.survivability import partition_victims, legitimate_victims
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event, is_fencing

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from itertools import groupby
 from weakref import WeakKeyDictionary
 
-from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS, POWER_CUT_ACTIONS
+from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import OFF, History
+from fenceline.judge.timeline.history import OFF, History, POWER_CUT_ACTIONS
 from fenceline.judge.timeline.impairment import impairment_timeline, impairment_spans
 from fenceline.judge.timeline.remote_nodes import is_fenced_and_not_back
 from fenceline.model.impact import Impact

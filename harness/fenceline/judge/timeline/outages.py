@@ -9,8 +9,7 @@ from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
-from fenceline.judge.timeline.history import Edge, History, Key
+from fenceline.judge.timeline.history import Edge, History, Key, POWER_CUT_ACTIONS
 from fenceline.judge.timeline.requests import (
     LONG_GAP_NS,
     PROBE_NS,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.model.event import Event
-from fenceline.report.drawing import palette
+from fenceline.report.drawing import lanes, palette
 from fenceline.report.drawing.frame import Frame
 from fenceline.report.drawing.svg import text_width
 

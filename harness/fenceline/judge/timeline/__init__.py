@@ -1,0 +1,1 @@
+"""Facts and intervals built from the event log: power, ownership, quorum, faults, requests and outages."""
