@@ -63,7 +63,7 @@ def test_a_picture_among_the_files_is_left_out_and_said(tmp_path):
     (tmp_path / "crm.txt").write_text(CRM)
     (tmp_path / "rack.png").write_bytes(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR")
     made = make_project(read_input_files([str(tmp_path)]))
-    assert ("rack.png", "a file that is no text") in made.fates.all("left out")
+    assert ("rack.png", "a file that is no text") in made.dispositions.all("left out")
     assert "config/rack.png" not in made.files
 
 
@@ -78,10 +78,10 @@ def test_what_was_pasted_into_one_text_has_its_parts_at_its_lines(tmp_path):
     (tmp_path / "run.md").write_text(f"# Runbook\n```\n{COROSYNC}```\n## Resources\n```\n{CRM}```\n")
     made = make_project(read_input_files([str(tmp_path / "run.md")]))
     assert made.topology.cluster_nodes == ("one", "two")
-    assert [one for one in made.findings if not one.is_note] == []
+    assert [one for one in made.diagnostics if not one.is_note] == []
     told = f"# Runbook\n{COROSYNC}{CRM}".replace("two_node: 1", "two_node: 1\n    wait_for_all: 0")
     (tmp_path / "run.md").write_text(told)
-    found = make_project(read_input_files([str(tmp_path / "run.md")])).findings
+    found = make_project(read_input_files([str(tmp_path / "run.md")])).diagnostics
     line = next(number for number, line in enumerate(told.splitlines(), 1) if "wait_for_all" in line)
     assert [one.location for one in found] == [f"run.md.corosync.conf:{line}"]
 
@@ -126,14 +126,14 @@ def test_what_a_tool_printed_is_told_from_what_is_not_known(text, tool):
     with pytest.raises(FencelineError, match=f"x.txt is what {tool} prints, and no configuration"):
         make_project(classify_sources([Source("corosync.conf", COROSYNC), status]))
     made = make_project(classify_sources([*(Source(*one) for one in CLEAN["pacemaker"].items()), status]))
-    assert ("x.txt", f"what {tool} prints is no configuration") in made.fates.all("left out")
+    assert ("x.txt", f"what {tool} prints is no configuration") in made.dispositions.all("left out")
 
 
 def test_a_cluster_whose_only_service_was_stopped_is_adopted_and_said():
     made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM.replace(
         "group g vg fs ip web", "group g vg fs ip web meta target-role=Stopped"))]))
     assert list(made.topology.services) == ["g"]
-    assert [one.rule for one in made.findings] == ["left-stopped"]
+    assert [one.rule for one in made.diagnostics] == ["left-stopped"]
 
 
 def test_a_file_that_is_only_called_template_is_one_of_those_that_are_not_known():
@@ -149,14 +149,14 @@ def test_a_file_that_is_only_called_template_is_one_of_those_that_are_not_known(
 def test_a_script_that_stops_and_moves_what_runs_is_no_part_of_the_configuration(script):
     made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
                                     Source("night.sh", f"#!/bin/sh\n{script}")]))
-    assert list(made.topology.services) == ["g"] and made.findings == []
+    assert list(made.topology.services) == ["g"] and made.diagnostics == []
 
 
 def test_a_script_adds_to_what_crm_shows():
     made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
         "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n")]))
-    assert [one.locations for one in made.findings] == [("more.sh:2",)]
-    assert any(place == "more.sh:3" and "nobody knows" in words for place, words in made.fates.all("left out"))
+    assert [one.locations for one in made.diagnostics] == [("more.sh:2",)]
+    assert any(place == "more.sh:3" and "nobody knows" in words for place, words in made.dispositions.all("left out"))
 
 
 def test_who_is_refused_is_told_what_the_text_hides_all_the_same():
@@ -169,7 +169,7 @@ def test_who_is_refused_is_told_what_the_text_hides_all_the_same():
 def test_what_makes_corosync_1_start_pacemaker_is_no_other_corosync_conf():
     files = {**CLEAN["pacemaker"], "service.d/pcmk": "service {\n    name: pacemaker\n    ver: 1\n}\n"}
     sources = [Source(*one) for one in files.items()]
-    assert [one for one in make_project(classify_sources(sources)).findings if not one.is_note] == []
+    assert [one for one in make_project(classify_sources(sources)).diagnostics if not one.is_note] == []
     assert import_sources(sources, "x").cluster_nodes == ["one", "two"]
 
 
@@ -186,7 +186,7 @@ def test_what_was_copied_is_read_without_what_was_around_it(text, encoding, tmp_
     assert "10.1.4.80" in [str(part.address) for one in made.topology.services.values() for part in one.group
                            if part.kind == "vip"]
     where = next(number for number, line in enumerate(text.splitlines(), 1) if "10.1.4.80" in line)
-    assert f"x.txt:{where}" in {one.parameters["ip"][1] for one in made.original.cib.resources if one.type == "IPaddr2"}
+    assert f"x.txt:{where}" in {one.parameters["ip"][1] for one in made.config.cib.resources if one.type == "IPaddr2"}
 
 
 def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):

@@ -106,7 +106,7 @@ def test_no_secret_is_in_any_output_or_in_a_file_outside_config(kind, tmp_path, 
     assert main(["adopt", source, "--into", str(project)]) == (kind == "refused")
     main(["import", source])
     if kind != "refused":
-        run_folder(project / "reports", "The node that serves loses its power")
+        run_folder(project / "reports", "The active node loses power")
         write_report(project, project / "reports")
         assert all((project / "config" / name).read_text() == text for name, text in INPUTS[kind].items())
     texts = {str(path): path.read_text() for path in project.rglob("*")

@@ -24,10 +24,10 @@ class Said(Tools):
     """Tools that say what they are told to."""
 
     def __init__(self, **files):
-        self.files, self.deferred_jobs = files, []
+        self.files, self.asked = files, []
 
     def run(self, script, files):
-        self.deferred_jobs.append(dict(files))
+        self.asked.append(dict(files))
         return {"said": "", **self.files}
 
 
@@ -56,8 +56,8 @@ location night g rule 200: date spec hours=0-5
     project = make_project(handed(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
     made = project.files["adopted/cib.xml"][0]
     assert all(word in made for word in ("<rsc_ticket", 'loss-policy="stop"', "<acl_target", "<date_spec"))
-    assert project.refused == [] and project.original.read_by == "crmsh of the guest image"
-    assert not [text for _, text in project.fates.all("left out")]
+    assert project.tool_messages == [] and project.config.read_by == "crmsh of the guest image"
+    assert not [text for _, text in project.dispositions.all("left out")]
 
 
 @in_image
@@ -65,8 +65,8 @@ def test_crmsh_reads_a_text_with_a_word_of_pacemaker_1():
     text = CRM.replace("    stonith-timeout", '    expected-quorum-votes="2" cluster-infrastructure=cman '
                                               "stonith-timeout")
     project = make_project(handed(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
-    assert project.original.read_by == "crmsh of the guest image"
-    assert [words.partition(":")[0] for _, words in project.fates.all("left out")] == [
+    assert project.config.read_by == "crmsh of the guest image"
+    assert [words.partition(":")[0] for _, words in project.dispositions.all("left out")] == [
         "expected-quorum-votes", "cluster-infrastructure"]
 
 
@@ -85,8 +85,8 @@ def test_what_crmsh_refuses_is_told_with_its_words_and_the_line_and_the_rest_is_
 def test_what_crmsh_has_against_a_resource_that_is_there_is_said_and_nothing_is_left_out():
     text = CRM.replace("group g", "primitive db ocf:heartbeat:mariadb op monitor interval=20s timeout=30s\ngroup g")
     project = make_project(handed(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
-    assert [words for _, words in project.refused] == ['crmsh says: db: required parameter "node_list" not defined']
-    assert "db" in {one.id for one in project.original.cib.resources} and not project.fates.all("left out")
+    assert [words for _, words in project.tool_messages] == ['crmsh says: db: required parameter "node_list" not defined']
+    assert "db" in {one.id for one in project.config.cib.resources} and not project.dispositions.all("left out")
 
 
 @in_image
@@ -95,9 +95,9 @@ def test_what_pcs_refuses_is_told_and_what_an_older_pcs_took_is_read():
     line = len(GFS.splitlines()) + 1
     assert any(place == f"setup.sh:{line}" and words.startswith("pcs refuses it") for place, words in original.outdated)
     project = make_project(handed(setup_sh=GFS + "pcs constraint colocation add fs-clone dlm-clone\n"), tools=TOOLS)
-    assert not project.fates.all("left out")
+    assert not project.dispositions.all("left out")
     assert any(place == f"setup.sh:{line}" and "read as its older release took it" in words
-               for place, words in project.fates.all("kept"))
+               for place, words in project.dispositions.all("kept"))
 
 
 @in_image
@@ -124,7 +124,7 @@ def test_tools_that_fail_leave_it_to_our_reader_and_say_why():
             raise ToolsError("no loop device")
     project = make_project(handed(crm_txt=CRM, corosync_conf=COROSYNC), tools=Failing())
     assert "crmsh could not be asked: no loop device" in project.files["adoption.md"][0]
-    assert len(project.original.cib.resources) == 4
+    assert len(project.config.cib.resources) == 4
 
 
 def test_a_crmsh_that_makes_nothing_is_no_cib():

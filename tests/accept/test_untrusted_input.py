@@ -78,7 +78,7 @@ def test_a_name_that_is_no_plain_name_is_refused_with_its_line(attributes, capsy
 def test_a_document_root_cannot_lead_out_of_its_file_system():
     project = project_of({"crm.txt": CRM, "site.conf": "server {\n  root /srv/www/../../../marker;\n}\n"})
     assert "marker" not in project.files["topologies/adopted.yaml"][0]
-    assert "site.conf:2" in dict(project.fates.all("left out"))
+    assert "site.conf:2" in dict(project.dispositions.all("left out"))
 
 
 def test_a_device_is_one_word_in_the_setup_script():
@@ -273,7 +273,7 @@ def test_a_long_loop_is_followed_to_its_end_and_an_endless_one_is_reported():
     project = project_of({"a.sh": GFS + "for i in {1..600}; do n=$i; done\npcs resource create r$n Dummy\n"
                                         "while true; do x=1; pcs property set a=b; done\n"})
     assert 'id="r600"' in project.files["adopted/cib.xml"][0]
-    assert any("512 rounds" in text for _, text in project.fates.all("left out"))
+    assert any("512 rounds" in text for _, text in project.dispositions.all("left out"))
 
 
 # The property

@@ -118,7 +118,7 @@ def _rejoin_scenario(topology: Topology, budget: float) -> Scenario:
     """Return the rejoin scenario for a service on every node. Any outage while the node rejoins is unexplained."""
     return Scenario("return", "The lost node rejoins", (
         "When the power of the second node is cut", f"When {math.ceil(budget)} seconds pass",
-        "When the second node is switched on", f"Then the cluster is whole again within {_recovery_deadline_s(topology, budget)} "
+        "When the second node is switched on", f"Then the cluster has recovered within {_recovery_deadline_s(topology, budget)} "
         "seconds", "When 5 seconds pass"))
 
 
@@ -191,10 +191,10 @@ def _active_passive_scenarios(topology: Topology, name: str, service: Service, b
     if can_fail_over:
         yield Scenario("return", "The lost node rejoins", (
             "When the power of the active node is cut", relocates, "When the active node is switched on",
-            f"Then the cluster is whole again within {recovery_s} seconds", after_rejoin, *owner_check))
+            f"Then the cluster has recovered within {recovery_s} seconds", after_rejoin, *owner_check))
         yield Scenario("second", "A second node fails after the first has recovered", (
             "When the power of the active node is cut", relocates, "When the active node is switched on",
-            f"When the cluster is whole again within {recovery_s} seconds", "When the power of the standby is cut",
+            f"When the cluster has recovered within {recovery_s} seconds", "When the power of the standby is cut",
             f'Then "{name}" answers {within}', *owner_check))
     yield from _link_faults(topology, name)
     yield from _service_faults(topology, name, service, within, can_fail_over, capabilities)
@@ -286,7 +286,7 @@ def _cluster_wide_faults(topology: Topology, name: str, recovery_s: int, within:
     expected_outage = (f'an outage of "{name}" is expected: no node has power',)
     yield Scenario("dark", "The whole cluster loses power and restarts", (
         "When the power of all cluster nodes is cut at once", "When the cluster nodes are switched on",
-        f"Then the cluster is whole again within {recovery_s} seconds"), expected_outage)
+        f"Then the cluster has recovered within {recovery_s} seconds"), expected_outage)
     members = topology.cluster_nodes
     if len(members) > 1:
         alone, *others = members
@@ -301,7 +301,7 @@ def _cluster_wide_faults(topology: Topology, name: str, recovery_s: int, within:
             # The node that starts alone loses power last, so it has the latest writes.
             *(f"When the power of node {node} is cut" for node in (*others, alone)),
             f"When node {alone} is switched on", *then, *(f"When node {node} is switched on" for node in others),
-            f"Then the cluster is whole again within {recovery_s} seconds"), expected_outage)
+            f"Then the cluster has recovered within {recovery_s} seconds"), expected_outage)
     if len(members) > 2 and topology.stack.on_corosync and topology.stack.quorum.policy == "majority":
         lost = members[len(members) // 2:]
         yield Scenario("minority", "Most nodes lose power, and the rest have no quorum", (
@@ -310,7 +310,7 @@ def _cluster_wide_faults(topology: Topology, name: str, recovery_s: int, within:
             "Then no service ran without quorum"), (f'an outage of "{name}" is expected: most nodes have no power',))
     if topology.stack.manages_resources:
         yield Scenario("rolling", "The cluster software is restarted on one node at a time", (
-            f"When the cluster software is restarted on one node after the other, whole again within {recovery_s} seconds "
+            f"When the cluster software is restarted on one node after the other, recovering within {recovery_s} seconds "
             "each time",))
 
 

@@ -28,14 +28,14 @@ class Project:
     everything that the input does not say.
     """
 
-    original: SourceConfig
+    config: SourceConfig
     topology: Topology
     budget: Budget
-    findings: list[Diagnostic]
-    fates: Dispositions
+    diagnostics: list[Diagnostic]
+    dispositions: Dispositions
     questions: list[tuple[str, str, str]]
     #: (location, message) for each complaint of crmsh, crm_verify or Corosync.
-    refused: list[tuple[str, str]] = field(default_factory=list)
+    tool_messages: list[tuple[str, str]] = field(default_factory=list)
     files: dict[str, tuple[str, int]] = field(default_factory=dict)
 
     def write(self, folder: Path) -> None:

@@ -16,7 +16,7 @@ def adoption_page(project: Project) -> str:
 
 
 def _introduction(project: Project) -> list[str]:
-    topology, config = project.topology, project.original
+    topology, config = project.topology, project.config
     what_runs = ("The machines run the files in `adopted/`, which differ from them only as listed below."
                  if config.cib is not None else "The machines run a configuration that is generated from the topology.")
     return [f"# Adoption of {topology.name}", "",
@@ -28,9 +28,9 @@ def _introduction(project: Project) -> list[str]:
 
 
 def _diagnostics(project: Project) -> list[str]:
-    config = project.original
-    problems = [diagnostic for diagnostic in project.findings if not diagnostic.is_note]
-    notes = [diagnostic for diagnostic in project.findings if diagnostic.is_note]
+    config = project.config
+    problems = [diagnostic for diagnostic in project.diagnostics if not diagnostic.is_note]
+    notes = [diagnostic for diagnostic in project.diagnostics if diagnostic.is_note]
     lines = [f"## Problems: {len(problems)}", ""]
     if not problems:
         lines += ["The lint rules found no problem in the configuration.", ""]
@@ -41,9 +41,9 @@ def _diagnostics(project: Project) -> list[str]:
         lines += ["Notes:", "", *(f"- `{note.location}`: {note.message}." for note in notes), ""]
     if config.read_by:
         lines += [f"`{config.cib.source.name}` was read by {config.read_by}.", ""]
-    if project.refused:
+    if project.tool_messages:
         lines += ["## Messages from the cluster's own tools", "",
-                  *(f"- `{location}`: {message}." for location, message in project.refused), ""]
+                  *(f"- `{location}`: {message}." for location, message in project.tool_messages), ""]
     return lines
 
 
@@ -86,7 +86,7 @@ def _describe_service(service: Service) -> str:
 def _dispositions(project: Project) -> list[str]:
     lines = []
     for kind, heading in _HEADINGS.items():
-        if entries := project.fates.all(kind):
+        if entries := project.dispositions.all(kind):
             lines += [f"## {heading}", "", *(f"- `{location}`: {text}" for location, text in entries), ""]
     return [*lines, "The fabric uses its own passwords and keys. Those of the input are only in `config/`.", ""]
 
@@ -98,9 +98,9 @@ def _questions(project: Project) -> list[str]:
 
 def _annotated_input(project: Project) -> list[str]:
     lines = ["## Line by line", ""]
-    for file in project.original.files:
+    for file in project.config.files:
         lines += [f"### {file.name}", "", "```text"]
-        for number, text, kind, explanation in project.fates.lines(file):
+        for number, text, kind, explanation in project.dispositions.lines(file):
             remark = "" if kind in ("kept", "comment") else f"  <- {explanation}"
             lines.append(f"{number:4}  {_HEADINGS.get(kind, kind).lower():10}  {text.rstrip()}{remark}")
         lines += ["```", ""]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field, replace
 
+from fenceline.config.source.agent_catalog import KNOWN_PORTS
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import SourceConfig
 
@@ -38,11 +39,6 @@ REAL_APPLICATIONS: dict[str, Software] = {
 UNCHANGED_AGENTS = ("ocf:heartbeat:IPaddr2", "ocf:heartbeat:IPaddr", "ocf:heartbeat:Filesystem", "ocf:linbit:drbd",
          "ocf:linbit:drbd-attr", "ocf:pacemaker:attribute",
          "ocf:pacemaker:Dummy", "ocf:heartbeat:Dummy", "ocf:pacemaker:ping", "ocf:heartbeat:IPsrcaddr")
-#: What listens where, of which only the name is known: a stand-in listens there.
-KNOWN_PORTS = {"mysql": 3306, "mariadb": 3306, "mysqld": 3306, "pgsql": 5432, "postgresql": 5432, "nfsserver": 2049,
-               "redis": 6379, "tomcat": 8080, "haproxy": 80, "vsftpd": 21, "named": 53, "oracle": 1521, "db2": 50000,
-               "apache": 80, "apache2": 80, "httpd": 80, "nginx": 80, "lighttpd": 80, "postfix": 25, "dovecot": 143,
-               "smb": 445, "smbd": 445, "samba": 445}
 #: Agents that are replaced by a stub that starts and stops, but does not listen.
 _PORTLESS_AGENTS = ("LVM", "LVM-activate", "iscsi", "exportfs", "nfsnotify", "MailTo", "portblock", "SAPHanaTopology", "mdraid",
            "ZFS", "controld", "lvmlockd", "IPv6addr", "Route", "ocf_heartbeat_symlink", "symlink",

@@ -20,7 +20,7 @@ _XML_NAME = re.compile(r"[A-Za-z_][\w.-]*")
 _INVALID_CHARACTER = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
 
-def serialize_cib(root: Element, cib: Cib, fates: Dispositions) -> str:
+def serialize_cib(root: Element, cib: Cib, dispositions: Dispositions) -> str:
     """Return ``root``, which was derived from ``cib``, as XML with a supported schema and an id on every element.
 
     Raises:
@@ -33,7 +33,7 @@ def serialize_cib(root: Element, cib: Cib, fates: Dispositions) -> str:
     sections.sort(key=lambda section: _SECTIONS.index(section.tag))
     for section in root.children:
         if section.tag not in _SECTIONS and section.children:
-            fates.say(cib.at(section), "left out", f"<{section.tag}> is not a configuration section")
+            dispositions.record(cib.at(section), "left out", f"<{section.tag}> is not a configuration section")
     merged: dict[str, Element] = {}
     for section in sections:
         if section.tag in merged:
@@ -41,7 +41,7 @@ def serialize_cib(root: Element, cib: Cib, fates: Dispositions) -> str:
         else:
             merged[section.tag] = section
     _assign_ids(merged)
-    document = ET.Element("cib", cib_header(_schema(cib, fates)))
+    document = ET.Element("cib", cib_header(_schema(cib, dispositions)))
     configuration = ET.SubElement(document, "configuration")
     for section in merged.values():
         configuration.append(_as_xml(section, cib))
@@ -59,14 +59,14 @@ def _as_xml(element: Element, cib: Cib) -> ET.Element:
     return converted
 
 
-def _schema(cib: Cib, fates: Dispositions) -> str:
+def _schema(cib: Cib, dispositions: Dispositions) -> str:
     """Return the schema of the source CIB, or the guest's newest if that is older."""
     match = re.search(r'validate-with="pacemaker-(\d+)\.(\d+)"', cib.source.text)
     if match and (int(match[1]), int(match[2])) <= _SCHEMA:
         return f"pacemaker-{match[1]}.{match[2]}"
     if match:
         line = cib.source.text[:match.start()].count("\n") + 1
-        fates.say(cib.source.at(line), "stood in", f"schema {match[1]}.{match[2]} is too new for the guest's Pacemaker 2.1.5: read as {_SCHEMA[0]}.{_SCHEMA[1]}")
+        dispositions.record(cib.source.at(line), "stood in", f"schema {match[1]}.{match[2]} is too new for the guest's Pacemaker 2.1.5: read as {_SCHEMA[0]}.{_SCHEMA[1]}")
     return f"pacemaker-{_SCHEMA[0]}.{_SCHEMA[1]}"
 
 

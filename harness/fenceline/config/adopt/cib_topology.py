@@ -18,7 +18,8 @@ from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.pdus import Pdus
-from fenceline.config.source.placement import service_relations, failover_domain, configured_down, colocated_services
+from fenceline.config.adopt.service_placement import configured_down, failover_domain, service_relations
+from fenceline.config.source.placement import colocated_services
 from fenceline.config.adopt.project_paths import is_guest_path
 from fenceline.config.adopt.stubs import Stub
 from fenceline.config.adopt.volumes import NFS_DEVICE, NFS_HOST, STORAGE_HOST, Volumes, monitor_setting
@@ -48,17 +49,17 @@ class CibTopology:
         ids: The resource id of each service whose name differs from it.
     """
 
-    def __init__(self, config: SourceConfig, name: str, budget: Budget, fates: Dispositions, forced_stubs: frozenset[str],
+    def __init__(self, config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions, forced_stubs: frozenset[str],
                  suspects: frozenset[str] = frozenset()) -> None:
-        self.original, self.cib, self.fates = config, config.cib, fates
-        self._blamed = suspects
+        self.config, self.cib, self.dispositions = config, config.cib, dispositions
+        self._suspects = suspects
         #: The group entry of each stub that clients can probe, by resource id.
-        self._asking: dict[str, dict[str, Any]] = {}
-        self.standins: dict[str, Stub] = {}
+        self._probed_stubs: dict[str, dict[str, Any]] = {}
+        self.stubs: dict[str, Stub] = {}
         self.questions: list[tuple[str, str, str]] = []
         self.ids: dict[str, str] = {}
-        self.layout = Layout(config, fates)
-        self.outlets = Pdus(self.cib, self.layout)
+        self.layout = Layout(config, dispositions)
+        self.pdus = Pdus(self.cib, self.layout)
         self._real = real_applications(config, forced_stubs)
         self._ports = assign_ports(config, self._real)
         #: Promotable clones that clients already probe at a service's address.
@@ -66,22 +67,22 @@ class CibTopology:
         self.raw: dict[str, Any] = {"name": identifier(name, "adopted"), "description": "adopted from "
                                     + ", ".join(file.name for file in config.files)[:200]}
         self.raw["boot_time"] = format_duration(BOOT_TIME_S)
-        self._ask(self.cib.source.name, "How long does a server take from power-on until its kernel runs?",
+        self._add_question(self.cib.source.name, "How long does a server take from power-on until its kernel runs?",
                   f"{BOOT_TIME_S:g} s (boot_time)")
-        self.volumes = Volumes(config, fates)
+        self.volumes = Volumes(config, dispositions)
         services = self._services(budget)
         if not services:
             raise FencelineError(f"{self.cib.source.name} has no service that can be observed: it needs a group, a resource that runs on one node at a time, or a clone with an address")
-        self.fencing = Fencing(config, self.layout, self.outlets, fates, self.volumes.disks())
+        self.fencing = Fencing(config, self.layout, self.pdus, dispositions, self.volumes.disks())
         self.volumes.links |= self.fencing.links
         if self.fencing.luns:
             self.volumes.luns().extend(self.fencing.luns)
         fencing = self.fencing.raw
         if fencing["method"] == "none":
-            for mirror in self.volumes.mirrors.raw:
+            for mirror in self.volumes.drbd.raw:
                 if mirror.get("fencing") == "resource-and-stonith":
                     mirror["fencing"] = "resource-only"
-                    fates.say(config.drbd[0].source.name, "stood in",
+                    dispositions.record(config.drbd[0].source.name, "stood in",
                               f"{mirror['name']}: fencing resource-only, because the cluster has no fencing")
         self.raw["nodes"] = self._nodes()
         self.raw["networks"] = self.layout.networks(bool(self.volumes.raw))
@@ -91,7 +92,7 @@ class CibTopology:
         self.raw["fencing"] = fencing
         self.raw["services"] = services
 
-    def _ask(self, location: str, question: str, assumed: str) -> None:
+    def _add_question(self, location: str, question: str, assumed: str) -> None:
         self.questions.append((location, question, assumed))
 
     # Machines
@@ -101,9 +102,9 @@ class CibTopology:
         nodes |= {machine: {"bmc": str(address)} for machine, address in self.layout.bmcs.items()}
         helpers = {STORAGE_HOST: ("storage", "iscsi" in self.volumes.raw or uses_sbd(self.cib)),
                    NFS_HOST: ("storage", "nfs" in self.volumes.raw),
-                   QUORUM_HOST: ("quorum-device", self.original.has_quorum_device)}
+                   QUORUM_HOST: ("quorum-device", self.config.has_quorum_device)}
         nodes |= {name: {"role": role, "memory": "256M"} for name, (role, is_needed) in helpers.items() if is_needed}
-        member_addresses = {self.layout.names[name]: self.layout.addresses(name) for name in self.original.members}
+        member_addresses = {self.layout.names[name]: self.layout.addresses(name) for name in self.config.members}
         for index, (name, node) in enumerate(nodes.items()):
             if addresses := member_addresses.get(name, {}) | self.layout.management(index):
                 node["addresses"] = addresses
@@ -112,26 +113,26 @@ class CibTopology:
     # Cluster software
 
     def _stack(self) -> dict[str, Any]:
-        corosync = self.original.corosync
-        quorum: dict[str, Any] = {"policy": "two_node" if self.original.is_two_node else "majority"}
-        if self.original.has_quorum_device:
+        corosync = self.config.corosync
+        quorum: dict[str, Any] = {"policy": "two_node" if self.config.is_two_node else "majority"}
+        if self.config.has_quorum_device:
             algorithm = corosync.last("quorum", "device", "net", "algorithm")
             quorum = {"policy": "qdevice", "device": QUORUM_HOST,
                       "algorithm": algorithm.value if algorithm and algorithm.value in ("ffsplit", "lms") else "ffsplit"}
         elif corosync is not None:
             wait_for_all, two_node = corosync.last("quorum", "wait_for_all"), corosync.last("quorum", "two_node")
             quorum["wait_for_all"] = wait_for_all.value == "1" if wait_for_all else two_node is not None and two_node.value == "1"
-        policy = self.original.option("no-quorum-policy")
+        policy = self.config.option("no-quorum-policy")
         without_quorum = {"fence": "suicide", "demote": "stop"}.get(policy.value, policy.value) if policy else "stop"
         if without_quorum in ("stop", "freeze", "ignore", "suicide"):
             quorum["without_quorum"] = without_quorum
         stack: dict[str, Any] = {"kind": "pacemaker", "config": "../adopted", **self.layout.timing(), "quorum": quorum}
-        placement = self.original.option("placement-strategy")
+        placement = self.config.option("placement-strategy")
         if placement and placement.value != "default":
             stack["properties"] = {"placement-strategy": placement.value}
         if self.ids:
             stack["ids"] = self.ids
-        if down := configured_down(self.original, self.layout):
+        if down := configured_down(self.config, self.layout):
             stack["down"] = down
         return stack
 
@@ -148,7 +149,7 @@ class CibTopology:
             stopped = set()  # All services are stopped, so observe them anyway.
         for top_level_id, resources in units.items():
             if top_level_id in cib.clones:
-                if clone_service := self._clone(top_level_id, resources, budget):
+                if clone_service := self._clone_service(top_level_id, resources, budget):
                     services |= clone_service
                     service_of[top_level_id] = next(iter(clone_service))
                 continue
@@ -156,19 +157,19 @@ class CibTopology:
             while name in services:
                 name = f"{name[:27]}-{len(services)}"
             if top_level_id in stopped:
-                self.fates.say(resources[0].location, "kept", f"{top_level_id} has target-role=Stopped: clients do not probe it")
+                self.dispositions.record(resources[0].location, "kept", f"{top_level_id} has target-role=Stopped: clients do not probe it")
                 continue
-            group = [part | {"of": resource.id} for resource in resources for part in self._part(resource)]
-            promoted = list(self._promoted({resource.top_level_id for resource in resources}, group))
+            group = [part | {"of": resource.id} for resource in resources for part in self._group_entries(resource)]
+            promoted = list(self._promoted_parts({resource.top_level_id for resource in resources}, group))
             waits_for_promotion = any(order.get("first-action") == "promote" and top_level_id in {then for then, _ in cib.dependencies(order)}
                         for order in cib.constraints("rsc_order"))
             group = [*promoted, *group] if waits_for_promotion else [*group, *promoted]
             if not any(part["kind"] in ("vip", "filesystem", "resource") for part in group):
                 continue
-            self._asked(group)
-            if self._blamed & {resource.id for resource in resources}:
+            self._choose_probe(group)
+            if self._suspects & {resource.id for resource in resources}:
                 services = {name: {}, **services}
-            services[name] = {"group": group, "domain": failover_domain(self.original, self.layout, resources),
+            services[name] = {"group": group, "domain": failover_domain(self.config, self.layout, resources),
                            "failover_budget": format_duration(budget.total)}
             service_of |= {resource.top_level_id: name for resource in resources}
             if name != top_level_id:
@@ -179,7 +180,7 @@ class CibTopology:
         _break_cycles(services)
         return services
 
-    def _promoted(self, units: set[str], group: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
+    def _promoted_parts(self, units: set[str], group: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
         """Yield the group entries of a promoted clone that clients reach at an address in ``group``.
 
         ``units`` are the top-level ids of the service. The clone is not part of it, but is colocated with its address.
@@ -195,10 +196,10 @@ class CibTopology:
                     best for best, _, target in colocations if target == clone):
                 self._served.add(clone)  # One address is enough to probe it.
                 yield from (part | {"of": resource.id} for resource in self.cib.primitives_in.get(clone, ())
-                            for part in self._part(resource) if part["kind"] == "resource" and part.get("port"))
+                            for part in self._group_entries(resource) if part["kind"] == "resource" and part.get("port"))
                 return
 
-    def _clone(self, clone_id: str, resources: list[Primitive], budget: Budget) -> dict[str, Any]:
+    def _clone_service(self, clone_id: str, resources: list[Primitive], budget: Budget) -> dict[str, Any]:
         """Return {name: service} for a clone that has a cluster file system or a listening application.
 
         Any other clone is run but not observed, and the result is empty.
@@ -209,34 +210,34 @@ class CibTopology:
                 if NFS_DEVICE.match(resource.value("device")):
                     list(self.volumes.mount(resource))
                 continue
-            group += [part for part in self._part(resource) if part["kind"] == "filesystem" or part.get("port")]
+            group += [part for part in self._group_entries(resource) if part["kind"] == "filesystem" or part.get("port")]
         inner_id = next((parent.get("id") for parent in resources[0].parents if parent.tag == "group"), resources[0].id)
         name = identifier(inner_id, "service")
         if not group or self.cib.is_promotable(clone_id):
-            self.fates.say(resources[0].location, "kept", f"{clone_id} runs on every node; clients do not probe it")
+            self.dispositions.record(resources[0].location, "kept", f"{clone_id} runs on every node; clients do not probe it")
             return {}
         if name != inner_id:
             self.ids[name] = inner_id
         return {name: {"group": group, "active": "all", "failover_budget": format_duration(budget.total)}}
 
-    def _part(self, resource: Primitive) -> Iterator[dict[str, Any]]:
-        if resource.id in self._asking:
-            yield self._asking[resource.id]
+    def _group_entries(self, resource: Primitive) -> Iterator[dict[str, Any]]:
+        if resource.id in self._probed_stubs:
+            yield self._probed_stubs[resource.id]
         elif resource.type in ("IPaddr2", "IPaddr") and resource.provider == "heartbeat":
             address = self.layout.vip(resource)
             if address is not None:
                 yield {"kind": "vip", "address": str(address), **monitor_setting(resource)}
         elif resource.type == "Filesystem" and resource.provider == "heartbeat":
             yield from self.volumes.mount(resource)
-        elif self._is_plain(resource):
+        elif self._runs_unchanged(resource):
             return
         elif (software := self._real.get(resource.id)) is not None:
             yield {"kind": "resource", "agent": resource.agent, "port": software.port, "process": software.process,
                    "packages": list(software.packages), "ask": dict(software.ask), **monitor_setting(resource)}
         else:
-            yield from self._stand_in(resource, [other for other in self.cib.primitives_in.get(resource.top_level_id, ())])
+            yield from self._stub_entries(resource, [other for other in self.cib.primitives_in.get(resource.top_level_id, ())])
 
-    def _is_plain(self, resource: Primitive) -> bool:
+    def _runs_unchanged(self, resource: Primitive) -> bool:
         """Return whether ``resource`` runs unchanged and needs no observing. This includes lock managers and shared
         volumes.
         """
@@ -245,47 +246,47 @@ class CibTopology:
             return True
         return runs_unchanged(resource)
 
-    def _stand_in(self, resource: Primitive, siblings: list[Primitive]) -> Iterator[dict[str, Any]]:
-        if resource.kind != "ocf" and (same_unit := next((other for other in self.cib.resources if other.id in self.standins
+    def _stub_entries(self, resource: Primitive, siblings: list[Primitive]) -> Iterator[dict[str, Any]]:
+        if resource.kind != "ocf" and (same_unit := next((other for other in self.cib.resources if other.id in self.stubs
                                                 and (other.kind, other.type) == (resource.kind, resource.type)), None)):
-            self.fates.say(resource.location, "stood in", f"{resource.id}: uses the same systemd unit as {same_unit.id}, and so the same stub")
+            self.dispositions.record(resource.location, "stood in", f"{resource.id}: uses the same systemd unit as {same_unit.id}, and so the same stub")
             yield {"kind": "resource", "agent": _topology_agent(resource), **monitor_setting(resource)}
             return
         mounts = [other.value("directory") for other in siblings if other.type == "Filesystem"
                   and is_guest_path(other.value("directory")) and siblings.index(other) < siblings.index(resource)
                   and "ro" not in other.value("options").split(",")]
         port = self._ports.get(resource.id, 0)
-        stop_s = self._slow_stop(resource)
-        address = self.layout.own_address() if resource.type in GUEST_AGENTS and port and resource.clone is None else None
-        stub = self.standins[resource.id] = Stub(resource.id, port, STUB_START_TIMES_S.get(resource.type, 1.0) if port else 0.0, stop_s,
+        stop_s = self._stop_time_s(resource)
+        address = self.layout.allocate_address() if resource.type in GUEST_AGENTS and port and resource.clone is None else None
+        stub = self.stubs[resource.id] = Stub(resource.id, port, STUB_START_TIMES_S.get(resource.type, 1.0) if port else 0.0, stop_s,
                                                mounts[-1] if mounts and port else "-", f"{address}/24" if address else "-")
         listens = f"listens on port {port}, " if port else ""
         listens += f"has the address {address}, " if address else ""
         writes = f"writes to {stub.folder}, " if stub.folder != "-" else ""
-        self.fates.say(resource.location, "stood in", f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; {listens}{writes}starts in {stub.starts:g} s, stops in {stub.stops:g} s")
+        self.dispositions.record(resource.location, "stood in", f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; {listens}{writes}starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s")
         if port:
-            self._ask(resource.location, f"How long does {resource.id} take to start and to stop, and on which port does it listen?",
-                      f"starts in {stub.starts:g} s, stops in {stub.stops:g} s, port {port}")
+            self._add_question(resource.location, f"How long does {resource.id} take to start and to stop, and on which port does it listen?",
+                      f"starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s, port {port}")
         if address:
-            self._ask(resource.location, f"Which address does {resource.id} have, and on which port does it listen?", f"{address}, port {port}")
+            self._add_question(resource.location, f"Which address does {resource.id} have, and on which port does it listen?", f"{address}, port {port}")
             yield {"kind": "vip", "address": str(address), **monitor_setting(resource)}
         part: dict[str, Any] = {"kind": "resource", "agent": _topology_agent(resource), **monitor_setting(resource)}
         if port:
             part |= {"port": port, "process": stub.process, "ask": {"http": "/"}}
-            self._asking[resource.id] = part
+            self._probed_stubs[resource.id] = part
         yield part
 
-    def _slow_stop(self, resource: Primitive) -> float:
+    def _stop_time_s(self, resource: Primitive) -> float:
         """Return the stub's stop time in seconds. It is long for a database that is configured for a slow shutdown."""
-        for file in self.original.service_files:
+        for file in self.config.service_files:
             if resource.type in ("mariadb", "mysql", "mysqld") and re.search(
                     r"^\s*innodb_fast_shutdown\s*=\s*0", file.source.text, re.MULTILINE):
                 return 30.0
         return 0.0
 
-    def _asked(self, group: list[dict[str, Any]]) -> None:
+    def _choose_probe(self, group: list[dict[str, Any]]) -> None:
         """Leave one probe in ``group``: on a suspect resource, or else on the last one that listens."""
-        probed = sorted((part for part in group if part.get("ask")), key=lambda part: part["of"] in self._blamed)
+        probed = sorted((part for part in group if part.get("ask")), key=lambda part: part["of"] in self._suspects)
         for part in probed[:-1]:
             del part["ask"]
         for part in group:

@@ -17,7 +17,7 @@ from fenceline.config.adopt.cib_topology import CibTopology
 from fenceline.config.adopt.stubs import AGENT as STUB_AGENT
 from fenceline.config.adopt.stubs import SERVER_PATH, SERVER_SCRIPT, TABLE_PATH, Stub, fence_agent, fence_plugin, systemd_unit
 from fenceline.config.formats.cib.builder import add_pairs
-from fenceline.config.convert.pacemaker.fence_devices import TEST_ONLY_AGENTS
+from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.formats.xml_tree import Element
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import is_secret

@@ -20,7 +20,7 @@ from fenceline.config.lint.keepalived.vrrp_instances import proxy_weight
 from fenceline.model.units import format_duration
 
 
-def converted_topology(config: SourceConfig, name: str, budget: Budget, fates: Dispositions) -> dict[str, Any]:
+def converted_topology(config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions) -> dict[str, Any]:
     """Return the topology, and record in ``dispositions`` what the conversion changed or left out.
 
     Raises:
@@ -29,11 +29,11 @@ def converted_topology(config: SourceConfig, name: str, budget: Budget, fates: D
     sources = _sources(config)
     draft = import_sources(sources, identifier(name, "adopted"))
     for file in (file for file in config.files if file.kind != SERVICE_FILE):
-        fates.say(file.name, "translated", "converted to the topology, from which the running configuration is generated")
+        dispositions.record(file.name, "translated", "converted to the topology, from which the running configuration is generated")
     for note in draft.notes:
         location, _, text = note.partition(": ")
         is_left_out = any(word in text for word in ("not expressed", "left out", "not read"))
-        fates.say(location, "left out" if is_left_out else "stood in", text)
+        dispositions.record(location, "left out" if is_left_out else "stood in", text)
     for file in draft.raw["services"].values():
         file["failover_budget"] = format_duration(budget.total)
     draft.raw["boot_time"] = format_duration(BOOT_TIME_S)

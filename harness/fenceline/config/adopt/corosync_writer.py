@@ -17,29 +17,29 @@ _LOGGING = ("logging {", "    to_logfile: yes", "    logfile: /var/log/corosync/
             "    timestamp: hires", "}")
 
 
-def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, fates: Dispositions) -> str:
+def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions) -> str:
     """Return the text of the adapted corosync.conf."""
     lines: list[str] = []
     for block in corosync.root.body or ():
         if block.name in ("service", "amf", "uidgid", "aisexec"):
-            fates.say(corosync.at(block), "left out", f"{block.name}: only Corosync 1 has this section")
+            dispositions.record(corosync.at(block), "left out", f"{block.name}: only Corosync 1 has this section")
         elif block.name == "logging":
-            fates.say(corosync.at(block), "stood in", "the log goes to the file that the observers read")
+            dispositions.record(corosync.at(block), "stood in", "the log goes to the file that the observers read")
         elif block.body is not None:
-            lines += _block_lines(block, corosync, layout, topology, fates, 0)
+            lines += _block_lines(block, corosync, layout, topology, dispositions, 0)
         elif len(block.words) > 1:
             lines.append(f"{block.name.rstrip(':')}: {block.value}")
     if not any(True for _ in corosync.root.all("nodelist")):
-        lines += _nodelist_lines(corosync, layout, topology, fates)
+        lines += _nodelist_lines(corosync, layout, topology, dispositions)
     if not corosync.last("quorum", "provider"):
-        fates.say(corosync.source.name, "stood in", "no quorum provider is set: corosync_votequorum is used, the only one in the guest's Corosync")
+        dispositions.record(corosync.source.name, "stood in", "no quorum provider is set: corosync_votequorum is used, the only one in the guest's Corosync")
         lines += ["quorum {", "    provider: corosync_votequorum", "}"]
     return "\n".join([*lines, *_LOGGING]) + "\n"
 
 
-def _nodelist_lines(corosync: BlockFile, layout: Layout, topology: Topology, fates: Dispositions) -> Iterator[str]:
+def _nodelist_lines(corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions) -> Iterator[str]:
     """Yield a nodelist for a file that has none, because it is for Corosync 1 or uses multicast."""
-    fates.say(corosync.source.name, "stood in", "there is no nodelist: one is added, with addresses in the same networks, and knet replaces multicast")
+    dispositions.record(corosync.source.name, "stood in", "there is no nodelist: one is added, with addresses in the same networks, and knet replaces multicast")
     yield "nodelist {"
     for machine, number in layout.node_ids.items():
         yield "    node {"
@@ -51,7 +51,7 @@ def _nodelist_lines(corosync: BlockFile, layout: Layout, topology: Topology, fat
     yield "}"
 
 
-def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology: Topology, fates: Dispositions,
+def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions,
            depth: int) -> Iterator[str]:
     indent = "    " * depth
     has_nodelist = any(True for _ in corosync.root.all("nodelist"))
@@ -66,10 +66,10 @@ def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology
             yield f"{indent}    nodeid: {layout.node_ids[member]}"
     for directive in block.body or ():
         if directive.name == "interface" and not has_nodelist:
-            fates.say(corosync.at(directive), "stood in", "becomes a knet link in the same network")
+            dispositions.record(corosync.at(directive), "stood in", "becomes a knet link in the same network")
             continue
         if directive.body is not None:
-            yield from _block_lines(directive, corosync, layout, topology, fates, depth + 1)
+            yield from _block_lines(directive, corosync, layout, topology, dispositions, depth + 1)
             continue
         key, value = directive.name.rstrip(":"), directive.value
         ring = re.fullmatch(r"ring(\d+)_addr", key)
@@ -77,24 +77,24 @@ def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology
         if member is not None and ring and int(ring[1]) < len(links):
             new_address = str(address(topology, member, links[int(ring[1])]))
             if new_address != value:
-                fates.say(corosync.at(directive), "stood in", f"{value} becomes {new_address}")
+                dispositions.record(corosync.at(directive), "stood in", f"{value} becomes {new_address}")
             value = new_address
         elif member is not None and key == "name":
             value = member
         elif block.name == "net" and key == "host":
-            fates.say(corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}")
+            dispositions.record(corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}")
             value = f"@management {QUORUM_HOST}@"
         elif block.name == "net" and key == "tls":
-            fates.say(corosync.at(directive), "stood in", "tls is off: the input has no certificates, and the fabric is isolated")
+            dispositions.record(corosync.at(directive), "stood in", "tls is off: the input has no certificates, and the fabric is isolated")
             value = "off"
         elif key in ("key", "keyfile", "cluster_uuid"):
-            fates.say(corosync.at(directive), "left out", f"{key}: the fabric has its own key")
+            dispositions.record(corosync.at(directive), "left out", f"{key}: the fabric has its own key")
             continue
         elif key == "ip_version" or (key in ("transport", "rrp_mode", "threads") and not has_nodelist):
-            fates.say(corosync.at(directive), "left out", f"{key}: the fabric's links use knet over IPv4")
+            dispositions.record(corosync.at(directive), "left out", f"{key}: the fabric's links use knet over IPv4")
             continue
         elif key == "bindnetaddr":
-            fates.say(corosync.at(directive), "left out", "bindnetaddr: the nodelist has the addresses")
+            dispositions.record(corosync.at(directive), "left out", "bindnetaddr: the nodelist has the addresses")
             continue
         yield f"{indent}    {key}: {value}"
     if block.name == "net" and not any(directive.name.rstrip(":") == "tls" for directive in block.body or ()):

@@ -20,24 +20,24 @@ class Dispositions:
         by_file: {file name: (kind, explanation)}. It applies to all lines that have no entry of their own.
     """
 
-    of: dict[tuple[str, int], list[tuple[DispositionKind, str]]] = field(default_factory=dict)
-    whole: dict[str, tuple[DispositionKind, str]] = field(default_factory=dict)
+    by_line: dict[tuple[str, int], list[tuple[DispositionKind, str]]] = field(default_factory=dict)
+    by_file: dict[str, tuple[DispositionKind, str]] = field(default_factory=dict)
 
-    def say(self, location: str, kind: DispositionKind, text: str) -> None:
+    def record(self, location: str, kind: DispositionKind, text: str) -> None:
         """Record the disposition of ``location``, which is ``name:line`` or a file name."""
         name, _, line = location.rpartition(":")
         text = one_line(text)
         if name and line.isdigit():
-            entries = self.of.setdefault((name, int(line)), [])
+            entries = self.by_line.setdefault((name, int(line)), [])
             if (kind, text) not in entries:
                 entries.append((kind, text))
         else:
-            self.whole.setdefault(location, (kind, text))
+            self.by_file.setdefault(location, (kind, text))
 
     def all(self, kind: DispositionKind) -> list[tuple[str, str]]:
         """Return (location, explanation) for every disposition of one ``kind``."""
-        files = [(name, text) for name, (entry_kind, text) in self.whole.items() if entry_kind == kind]
-        return files + [(f"{name}:{line}", text) for (name, line), entries in sorted(self.of.items())
+        files = [(name, text) for name, (entry_kind, text) in self.by_file.items() if entry_kind == kind]
+        return files + [(f"{name}:{line}", text) for (name, line), entries in sorted(self.by_line.items())
                         for entry_kind, text in entries if entry_kind == kind]
 
     def lines(self, file: InputFile) -> list[tuple[int, str, str, str]]:
@@ -45,7 +45,7 @@ class Dispositions:
 
         A file of an unknown format that is left out is not quoted, because it may have secrets in any form.
         """
-        file_kind, file_explanation = self.whole.get(file.name, ("kept", "unchanged"))
+        file_kind, file_explanation = self.by_file.get(file.name, ("kept", "unchanged"))
         rows = []
         for number, text in enumerate(file.source.text.splitlines(), 1):
             if not text.strip():
@@ -55,7 +55,7 @@ class Dispositions:
             if text.lstrip()[:1] in ("#", "!") or text.lstrip().startswith("<!--"):
                 rows.append((number, text, "comment", ""))
                 continue
-            entries = self.of.get((file.name, number))
+            entries = self.by_line.get((file.name, number))
             rows.append((number, text, entries[0][0] if entries else file_kind,
                           "; ".join(explanation for _, explanation in entries) if entries else file_explanation))
         return rows

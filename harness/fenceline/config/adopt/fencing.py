@@ -36,31 +36,31 @@ class Fencing:
         links: The device that replaces each configured SBD device.
     """
 
-    def __init__(self, config: SourceConfig, layout: Layout, outlets: Pdus, fates: Dispositions, disks: list[str]) -> None:
-        self._original, self._cib, self._layout, self._outlets = config, config.cib, layout, outlets
-        self._fates = fates
+    def __init__(self, config: SourceConfig, layout: Layout, pdus: Pdus, dispositions: Dispositions, disks: list[str]) -> None:
+        self._config, self._cib, self._layout, self._pdus = config, config.cib, layout, pdus
+        self._dispositions = dispositions
         self.luns: list[dict[str, Any]] = []
         self.links: dict[str, str] = {}
         isolating_agents = {device.type for device in self._cib.devices} - set(NON_ISOLATING_AGENTS)
-        self.by_keys = disks if isolating_agents and isolating_agents <= set(RESERVATION_AGENTS) else []
-        self.raw = self._made()
+        self.reserved_disks = disks if isolating_agents and isolating_agents <= set(RESERVATION_AGENTS) else []
+        self.raw = self._build()
 
-    def _made(self) -> dict[str, Any]:
+    def _build(self) -> dict[str, Any]:
         cib = self._cib
         if not cib.is_on("stonith-enabled", True) or not (cib.devices or cib.has_watchdog):
             return {"method": "none"}
-        timeout = self._original.option("stonith-timeout")
+        timeout = self._config.option("stonith-timeout")
         fencing: dict[str, Any] = {"method": "ipmi", "timeout": format_duration((parse_seconds(timeout.value) if timeout
                                                                                else None) or 60.0)}
-        action = self._original.option("stonith-action")
+        action = self._config.option("stonith-action")
         if action and action.value.lower() in ("off", "poweroff"):
             fencing["action"] = "off"
         names = self._layout.names
-        node_delays = {names[name]: format_duration(delay) for name, delay in fencing_delays_s(self._original).items() if delay}
-        if node_delays and len(set(node_delays.values())) + (len(node_delays) < len(self._original.members)) > 1:
+        node_delays = {names[name]: format_duration(delay) for name, delay in fencing_delays_s(self._config).items() if delay}
+        if node_delays and len(set(node_delays.values())) + (len(node_delays) < len(self._config.members)) > 1:
             fencing["delay"] = node_delays
-        fencing |= self._outlets.fencing()
-        if self.by_keys:
+        fencing |= self._pdus.fencing()
+        if self.reserved_disks:
             fencing["method"] = "scsi"
         elif uses_sbd(self._cib):
             fencing |= {"method": "sbd", "sbd": self._sbd(), "action": "reboot"}
@@ -69,8 +69,8 @@ class Fencing:
         return fencing
 
     def _sbd(self) -> dict[str, Any]:
-        dump = self._original.sbd_dump
-        settings = self._original.sbd_settings
+        dump = self._config.sbd_dump
+        settings = self._config.sbd_settings
         device_lines = settings.all("sbd_device") if settings else []
         disks = [disk for _, values in device_lines for disk in re.split(r"[;\s]+", " ".join(values)) if disk] or [
             disk for disk, _ in dump] or ["/dev/fenceline/sbd"]
@@ -79,16 +79,16 @@ class Fencing:
         watchdog = max((float(values["watchdog"].value) for _, values in dump if "watchdog" in values),
                        default=configured_timeout or 5.0)
         if _is_diskless(self._cib):
-            if self._original.is_two_node:
+            if self._config.is_two_node:
                 setting = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
                 raise FencelineError(f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, because neither node knows that it must reset after a split: add an SBD disk, a quorum device, or another fence device")
             return {"watchdog_timeout": format_duration(min(60.0, watchdog))}
         if len(disks) == 2:
-            self._fates.say(self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk")
+            self._dispositions.record(self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk")
             self.links[disks.pop()] = "/dev/fenceline/sbd-1"
         for index, disk in enumerate(disks[:3], 1):
             name = f"sbd-{index}"
             self.links[disk] = f"/dev/fenceline/{name}"
             self.luns.append({"name": name, "filesystem": None, "size": "16M"})
         return {"luns": [lun["name"] for lun in self.luns], "watchdog_timeout": format_duration(min(60.0, watchdog)),
-                "msgwait": format_duration(msgwait_s(self._original) or 2 * watchdog)}
+                "msgwait": format_duration(msgwait_s(self._config) or 2 * watchdog)}

@@ -37,28 +37,28 @@ class Layout:
         rings: (network, address by member) for each Corosync link. The network is None if the fabric cannot have it.
     """
 
-    def __init__(self, config: SourceConfig, fates: Dispositions) -> None:
-        self._original, self._fates = config, fates
-        self.names = self._names()
+    def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
+        self._config, self._dispositions = config, dispositions
+        self.names = self._machine_names()
         self._nodes = {self._name_of(node): node for node in (nodes_of(config.corosync) if config.corosync else ())}
         self.service: ipaddress.IPv4Network | None = None
         self.device: str | None = None
         self._vips: dict[str, ipaddress.IPv4Address] = {}
         self.moved: dict[str, ipaddress.IPv4Address] = {}
         #: The dummy interface for an IPaddr2, by resource id; "" if its ``nic`` parameter must be removed.
-        self.cards: dict[str, str] = {}
+        self.interfaces: dict[str, str] = {}
         self.rings = self._rings()
 
-    def _names(self) -> dict[str, str]:
+    def _machine_names(self) -> dict[str, str]:
         names: dict[str, str] = {}
-        for name in self._original.members:
+        for name in self._config.members:
             short = name if re.fullmatch(r"[\d.]+|.*:.*", name) else name.split(".")[0]
             machine = identifier(short, "node")
             while machine in (*names.values(), "client", QUORUM_HOST, "storage-host", "nfs-server"):
                 machine = f"{machine[:28]}-x"
             names[name] = machine
-            if machine != name and self._original.cib is not None and name in self._original.cib.nodes:
-                self._fates.say(self._original.cib.at(self._original.cib.nodes[name]), "stood in",
+            if machine != name and self._config.cib is not None and name in self._config.cib.nodes:
+                self._dispositions.record(self._config.cib.at(self._config.cib.nodes[name]), "stood in",
                                 f"{name} is renamed to {machine}, in the CIB and in corosync.conf")
         return names
 
@@ -85,19 +85,19 @@ class Layout:
         values = {directive.name.rstrip(":"): directive.value for directive in node.body or ()}
         for key in ("name", "ring0_addr", "ring1_addr"):
             value = values.get(key, "")
-            if value in self._original.members:
+            if value in self._config.members:
                 return value
-            matches = [name for name in self._original.members if value and name.split(".")[0] == value.split(".")[0]]
+            matches = [name for name in self._config.members if value and name.split(".")[0] == value.split(".")[0]]
             if len(matches) == 1 and not re.fullmatch(r"[\d.]+", value):
                 return matches[0]
         number = values.get("nodeid", "")
-        cib = self._original.cib
+        cib = self._config.cib
         return next((name for name, element in cib.nodes.items() if element.get("id") == number), "") if cib else ""
 
     def _rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """Return the network and the members' addresses of each link. The network is None if the fabric cannot have it.
         """
-        if not self._nodes and (interface_rings := self._interfaces()):
+        if not self._nodes and (interface_rings := self._interface_rings()):
             return interface_rings
         count = max((len({directive.name for directive in node.body or () if re.fullmatch(r"ring\d+_addr:?", directive.name)})
                      for node in self._nodes.values()), default=1)
@@ -113,9 +113,9 @@ class Layout:
             rings.append((network, addresses if network else {}))
         return rings
 
-    def _interfaces(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
+    def _interface_rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """Return the links of a corosync.conf that has no nodelist, from the networks of its interfaces."""
-        corosync = self._original.corosync
+        corosync = self._config.corosync
         rings: list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]] = []
         for interface in interfaces_of(corosync) if corosync else ():
             address = _ipv4(_value(interface, "bindnetaddr"))
@@ -135,8 +135,8 @@ class Layout:
         if address is None:
             nic = resource.value("nic")
             is_unusable = re.fullmatch(r"eth\d+|lo", nic) or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
-            self.cards[resource.id] = _IPV6_INTERFACE if is_unusable or nic == self.device else nic
-            self._fates.say(location, "left out", f"{resource.id}: {text or 'no address'}: not observed, because clients use only IPv4; it runs on the unconnected interface {self.cards[resource.id]}")
+            self.interfaces[resource.id] = _IPV6_INTERFACE if is_unusable or nic == self.device else nic
+            self._dispositions.record(location, "left out", f"{resource.id}: {text or 'no address'}: not observed, because clients use only IPv4; it runs on the unconnected interface {self.interfaces[resource.id]}")
             return None
         network = _network(address)
         if self.service is None:
@@ -144,54 +144,54 @@ class Layout:
         if network != self.service and not network.is_private:
             moved = self.service.network_address + (int(address) % 256 or 254)
             self.moved[resource.id] = moved
-            self._fates.say(location, "stood in", f"{address} becomes {moved}, because the fabric's clients have no public network")
+            self._dispositions.record(location, "stood in", f"{address} becomes {moved}, because the fabric's clients have no public network")
             address = moved
         elif network != self.service:
-            self._second_card(resource, location)
+            self._use_second_interface(resource, location)
             return None
         if address in self._vips.values() or int(address) % 256 in (0, 255):
-            self._fates.say(location, "left out", f"{resource.id}: {address} occurs twice, or is not a host address")
+            self._dispositions.record(location, "left out", f"{resource.id}: {address} occurs twice, or is not a host address")
             return None
         self._vips[resource.id] = address
-        self._card(resource)
+        self._name_interface(resource)
         return address
 
-    def own_address(self) -> ipaddress.IPv4Address:
+    def allocate_address(self) -> ipaddress.IPv4Address:
         """Allocate an address that the configuration does not use, for a virtual machine's stub."""
         if self.service is None:
-            networks = [network for resource in self._original.cib.resources if resource.type == "IPaddr2"
+            networks = [network for resource in self._config.cib.resources if resource.type == "IPaddr2"
                     and (address := _ipv4(resource.value("ip").split("/")[0])) is not None
                     and (network := _network(address)).is_private]
             self.service = networks[0] if networks else FALLBACK_NETWORK
         taken = {int(address) % 256 for address in self._vips.values()} | {
-            int(address) % 256 for resource in self._original.cib.resources
+            int(address) % 256 for resource in self._config.cib.resources
             if (address := _ipv4(resource.value("ip").split("/")[0])) is not None}
         number = next(number for number in range(101, _FIRST_SPARE_HOST) if number not in taken)
         allocated = self.service.network_address + number
         self._vips[f"own {number}"] = allocated
         return allocated
 
-    def _card(self, resource: Primitive) -> None:
+    def _name_interface(self, resource: Primitive) -> None:
         """Name the clients' interface after the first ``nic`` parameter. Later addresses find it by their network."""
         nic = resource.value("nic")
         if not self.device and re.fullmatch(r"(?!(eth\d+|lo)$)[A-Za-z][A-Za-z0-9_.-]{0,14}", nic):
             self.device = nic
         elif nic and nic != self.device:
-            self.cards[resource.id] = ""
+            self.interfaces[resource.id] = ""
 
-    def _second_card(self, resource: Primitive, location: str) -> None:
+    def _use_second_interface(self, resource: Primitive, location: str) -> None:
         nic = resource.value("nic")
         if re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic) and not re.fullmatch(r"eth\d+|lo", nic) \
                 and nic != self.device:
-            self.cards[resource.id] = nic
-            self._fates.say(location, "stood in", f"{resource.id}: runs on the unconnected interface {nic}; clients are only in {self.service}")
+            self.interfaces[resource.id] = nic
+            self._dispositions.record(location, "stood in", f"{resource.id}: runs on the unconnected interface {nic}; clients are only in {self.service}")
         else:
-            self.cards[resource.id] = ""
-            self._fates.say(location, "stood in", f"{resource.id}: it fails over with its service but is not probed; clients are only in {self.service}")
+            self.interfaces[resource.id] = ""
+            self._dispositions.record(location, "stood in", f"{resource.id}: it fails over with its service but is not probed; clients are only in {self.service}")
 
     def addresses(self, member: str) -> dict[str, str]:
         """Return the member's addresses that differ from the fabric's defaults, by network. See also ``management``."""
-        addresses = {self._link(index): str(by_member[member]) for index, (network, by_member) in enumerate(self._used())
+        addresses = {self._link_name(index): str(by_member[member]) for index, (network, by_member) in enumerate(self._effective_rings())
                  if network is not None}
         members = range(11, 11 + len(self.names))
         if service_address := _spare_address(self._vips.values(), members, list(self.names).index(member)):
@@ -206,29 +206,29 @@ class Layout:
     def bmcs(self) -> dict[str, ipaddress.IPv4Address]:
         """The configured BMC address of each machine. Empty unless all of them are in one private network of their own.
         """
-        addresses = {machine: address for device in self._original.cib.devices if device.type in IPMI_AGENTS
+        addresses = {machine: address for device in self._config.cib.devices if device.type in IPMI_AGENTS
                 and len(targets := fence_targets(device)) == 1 and (machine := self.machine(targets[0])) is not None
                 and (address := _ipv4(next(filter(None, map(device.value, ADDRESS_PARAMETERS)), ""))) is not None}
         networks = {_network(address) for address in addresses.values()}
-        others = [self.service or FALLBACK_NETWORK, *(network for network, _ in self._used() if network is not None)]
+        others = [self.service or FALLBACK_NETWORK, *(network for network, _ in self._effective_rings() if network is not None)]
         is_usable = (addresses.keys() == set(self.names.values()) and len(networks) == 1
                   and len({*addresses.values()} - {subnet[0] for subnet in networks} - {subnet[-1] for subnet in networks}) == len(addresses)
                   and all(network.is_private and not any(map(network.overlaps, others)) for network in networks))
         return addresses if is_usable else {}
 
-    def _used(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
+    def _effective_rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """Return the rings as they will run. A ring in the clients' network gets a network of its own."""
         service = self.service or FALLBACK_NETWORK
         return [(None, {}) if network is not None and network.overlaps(service) else (network, addresses)
                 for network, addresses in self.rings]
 
-    def _link(self, index: int) -> str:
+    def _link_name(self, index: int) -> str:
         return "heartbeat" if len(self.rings) == 1 else f"heartbeat-{index + 1}"
 
     def networks(self, has_storage: bool) -> dict[str, Any]:
         """Return the topology's ``networks``."""
         service = self.service or FALLBACK_NETWORK
-        rings = self._used()
+        rings = self._effective_rings()
         configured = [service, *(network for network, _ in rings if network is not None), *map(_network, self.bmcs.values())]
         base = next(number for number in range(90, 250)
                     if not any(ipaddress.IPv4Network(f"10.{number}.0.0/16").overlaps(network) for network in configured))
@@ -239,11 +239,11 @@ class Layout:
         if self.device:
             networks["service"]["device"] = self.device
         for index, (network, _) in enumerate(rings):
-            networks[self._link(index)] = {"role": "heartbeat", "subnet": str(network or f"10.{base}.{10 + index}.0/24")}
+            networks[self._link_name(index)] = {"role": "heartbeat", "subnet": str(network or f"10.{base}.{10 + index}.0/24")}
             if network is None and self.rings[index][0] is not None:
                 for node in self._nodes.values():
                     line = next((directive.line for directive in node.body or () if directive.name == f"ring{index}_addr"), node.line)
-                    self._fates.say(self._original.corosync.source.at(line), "stood in",
+                    self._dispositions.record(self._config.corosync.source.at(line), "stood in",
                                     f"link {index} is moved out of the clients' network, so that each can be cut separately")
         management = next(map(_network, self.bmcs.values()), f"10.{base}.4.0/24")
         networks["management"] = {"role": "management", "subnet": str(management)}
@@ -251,7 +251,7 @@ class Layout:
 
     def timing(self) -> dict[str, str]:
         """Return the effective token and consensus timeouts, calculated as Corosync does. The judge relies on them."""
-        corosync = self._original.corosync
+        corosync = self._config.corosync
         token_setting = corosync.last("totem", "token") if corosync else None
         token = int(token_setting.value) / 1000 if token_setting and re.fullmatch(r"[1-9]\d{0,6}", token_setting.value) else 3.0
         coefficient = corosync.last("totem", "token_coefficient") if corosync else None

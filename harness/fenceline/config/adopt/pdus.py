@@ -8,7 +8,7 @@ from typing import Any
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.fence_devices import PDU_AGENTS, fence_targets, is_sbd
 from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.convert.pacemaker.fence_levels import level_devices
+from fenceline.config.formats.cib.fencing import level_devices
 from fenceline.config.formats.names import identifier
 from fenceline.model.fencing import IPMI, SBD
 

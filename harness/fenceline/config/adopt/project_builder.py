@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import PurePosixPath
 from typing import Any
 
@@ -26,7 +26,7 @@ from fenceline.config.source.source_config import MembershipOnlyError, SourceCon
 from fenceline.config.source.tool_readers import verification_errors
 from fenceline.config.adopt.project_paths import harmless_name, is_executed_on_host, is_guest_path
 from fenceline.config.adopt.cib_topology import CibTopology, check_unique_ids
-from fenceline.config.adopt.adoption_page import telling
+from fenceline.config.adopt.adoption_page import adoption_page
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.adopt.conversion import converted_topology
 from fenceline.config.convert.validation import validate_topology
@@ -136,7 +136,7 @@ def _build_project(config: SourceConfig, name: str | None, budget: Budget, diagn
     project.files = generated | {
         f"topologies/{topology.name}.yaml": (_topology_header(budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
         "features/acceptance.feature": (feature_text(topology, budget, diagnostics), 0o644),
-        "adoption.md": (mask(telling(project)), 0o644), "adoption.json": (_adoption_json(project), 0o644),
+        "adoption.md": (mask(adoption_page(project)), 0o644), "adoption.json": (_adoption_json(project), 0o644),
         "pytest.ini": (_PYTEST_INI, 0o644), ".gitignore": (_GITIGNORE, 0o644)}
     return project
 

@@ -29,8 +29,8 @@ class Stub:
 
     id: str
     port: int
-    starts: float = 0.0
-    stops: float = 0.0
+    start_s: float = 0.0
+    stop_s: float = 0.0
     folder: str = "-"
     address: str = "-"
 
@@ -43,7 +43,7 @@ class Stub:
     @property
     def line(self) -> str:
         """Its line in the stub table."""
-        return f"{self.id} {self.port} {self.starts:g} {self.stops:g} {self.folder} {self.process} {self.address}"
+        return f"{self.id} {self.port} {self.start_s:g} {self.stop_s:g} {self.folder} {self.process} {self.address}"
 
 
 SERVER_SCRIPT = '''\
@@ -165,8 +165,8 @@ esac
 
 def systemd_unit(stub: Stub) -> str:
     """Return the systemd unit that replaces a service's real unit."""
-    stops = f"ExecStop=/bin/sleep {stub.stops:g}\n" if stub.stops else ""
-    command = (f"/usr/bin/python3 -S {SERVER_PATH} {shlex.quote(stub.process)} {stub.port} {stub.starts:g} "
+    stops = f"ExecStop=/bin/sleep {stub.stop_s:g}\n" if stub.stop_s else ""
+    command = (f"/usr/bin/python3 -S {SERVER_PATH} {shlex.quote(stub.process)} {stub.port} {stub.start_s:g} "
                f"{shlex.quote(stub.folder)}" if stub.port else "/bin/sleep infinity")
     return f"""\
 [Unit]

@@ -31,17 +31,17 @@ class Volumes:
         has_locks: Whether the cluster has a lock manager, or a file system that needs one.
     """
 
-    def __init__(self, config: SourceConfig, fates: Dispositions) -> None:
-        self._original, self._cib, self.fates = config, config.cib, fates
+    def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
+        self._config, self._cib, self.dispositions = config, config.cib, dispositions
         self.has_locks = any(resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
                               for resource in self._cib.resources)
-        self.mirrors = DrbdResources(config, fates)
-        self.raw: dict[str, Any] = {"drbd": self.mirrors.raw} if self.mirrors.raw else {}
+        self.drbd = DrbdResources(config, dispositions)
+        self.raw: dict[str, Any] = {"drbd": self.drbd.raw} if self.drbd.raw else {}
         self.links: dict[str, str] = {}
         #: {resource id: {parameter: new value}}. "@device PATH@", "@group PATH@" and "@volume PATH@" stand for the
         #: device, volume group and logical volume that the topology mounts at PATH.
         self.parameters: dict[str, dict[str, str]] = {
-            name: {"drbd_resource": drbd_name} for name, drbd_name in self.mirrors.names.items()}
+            name: {"drbd_resource": drbd_name} for name, drbd_name in self.drbd.names.items()}
         #: {mount point: {relative path: text}} for cluster file systems, which can be filled only once mounted.
         self.pages: dict[str, dict[str, str]] = {}
         #: The group entry of each file system, by mount point.
@@ -66,12 +66,12 @@ class Volumes:
         is_mounted_twice = device in self._names and fstype not in CLUSTER_FILESYSTEMS
         is_valid_path = is_guest_path(mountpoint) and re.fullmatch(r"[A-Za-z0-9/_.-]+", mountpoint)
         if not is_valid_path or mountpoint in self.mounts or is_mounted_twice:
-            self.fates.say(resource.location, "left out", f"{resource.id}: {mountpoint or 'no directory'}: runs, but is not observed")
+            self.dispositions.record(resource.location, "left out", f"{resource.id}: {mountpoint or 'no directory'}: runs, but is not observed")
             return
         part = {"kind": "filesystem", "mountpoint": mountpoint, "options": resource.value("options") or "defaults",
                 "monitor_depth": 0, **monitor_setting(resource)}
         if NFS_DEVICE.match(device) or fstype.startswith("nfs"):
-            name = self._name(device, PurePosixPath(device.rpartition(":")[2] or mountpoint).name)
+            name = self._volume_name(device, PurePosixPath(device.rpartition(":")[2] or mountpoint).name)
             nfs = self.raw.setdefault("nfs", {"server": NFS_HOST, "exports": []})
             nfs["exports"].append({"name": name})
             self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
@@ -80,67 +80,67 @@ class Volumes:
                 nfs.setdefault("version", version)
                 if version == "3" and "nolock" not in resource.value("options"):
                     self.parameters[resource.id]["options"] = f"{resource.value('options')},nolock"
-            self.fates.say(resource.parameters.get("device", ("", resource.location))[1], "stood in",
+            self.dispositions.record(resource.parameters.get("device", ("", resource.location))[1], "stood in",
                            f"{device}: replaced by the export {name} on the machine {NFS_HOST}")
             self.mounts[mountpoint] = {**part, "export": name}
             yield self.mounts[mountpoint]
             return
         if device.startswith("/dev/drbd"):
-            mirror = self.mirrors.of(resource)
+            mirror = self.drbd.resource_under(resource)
             if mirror is not None:
-                if device != (actual_device := f"/dev/drbd{self.mirrors.raw.index(mirror)}"):
+                if device != (actual_device := f"/dev/drbd{self.drbd.raw.index(mirror)}"):
                     self.links[device] = actual_device
                 if fstype in ("ext3", "ext4", *CLUSTER_FILESYSTEMS):
                     mirror["filesystem"] = fstype
                     if resource.clone is not None and fstype in CLUSTER_FILESYSTEMS:
                         mirror["dual_primary"] = True
                 else:
-                    self._as_ext4(resource, device, fstype)
+                    self._use_ext4(resource, device, fstype)
                 self.mounts[mountpoint] = {**part, "drbd": mirror["name"]}
                 yield self.mounts[mountpoint]
                 return
         if self.has_locks and fstype in CLUSTER_FILESYSTEMS:
-            self.mounts[mountpoint] = {**part, "lun": self._shared(resource, device, mountpoint, fstype)}
+            self.mounts[mountpoint] = {**part, "lun": self._shared_lun(resource, device, mountpoint, fstype)}
             yield self.mounts[mountpoint]
             return
-        name = self._name(device, PurePosixPath(device).name or mountpoint)
+        name = self._volume_name(device, PurePosixPath(device).name or mountpoint)
         lun: dict[str, Any] = {"name": name, "filesystem": fstype if fstype in ("ext3", "ext4") else "ext4"}
-        files = dict(_expected_files(self._original, mountpoint, self.fates))
+        files = dict(_expected_files(self._config, mountpoint, self.dispositions))
         if files:
             lun["files"] = files
         self.luns().append(lun)
         self.links[device] = f"/dev/fenceline/{name}"
         if fstype not in ("ext3", "ext4"):
-            self._as_ext4(resource, device, fstype)
+            self._use_ext4(resource, device, fstype)
         self.mounts[mountpoint] = {**part, "lun": name}
-        self.fates.say(resource.parameters.get("device", ("", resource.location))[1], "stood in",
+        self.dispositions.record(resource.parameters.get("device", ("", resource.location))[1], "stood in",
                        f"{device}: links to a LUN on the machine {STORAGE_HOST}")
         yield self.mounts[mountpoint]
 
-    def _as_ext4(self, resource: Primitive, device: str, fstype: str) -> None:
+    def _use_ext4(self, resource: Primitive, device: str, fstype: str) -> None:
         """Replace an unsupported file system type with ext4, in the CIB too."""
         self.parameters[resource.id] = {"fstype": "ext4"}
-        self.fates.say(resource.parameters.get("fstype", ("", resource.location))[1], "stood in",
+        self.dispositions.record(resource.parameters.get("fstype", ("", resource.location))[1], "stood in",
                        f"{fstype or 'the file system'} on {device}: replaced by ext4")
 
-    def _shared(self, resource: Primitive, device: str, mountpoint: str, fstype: str) -> str:
+    def _shared_lun(self, resource: Primitive, device: str, mountpoint: str, fstype: str) -> str:
         """Add a LUN with a cluster file system, on a shared volume group if the source uses one. Return its name."""
         volume = next((other for other in self._cib.resources if other.type == "LVM-activate"
                        and other.value("vgname") and other.value("vgname") in device.split("/")), None)
-        name = self._name(device, PurePosixPath(device).name)
+        name = self._volume_name(device, PurePosixPath(device).name)
         lun: dict[str, Any] = {"name": name, "filesystem": fstype, "size": "256M"}
         if volume is not None:
             lun["clustered_lvm"] = True
             self.parameters[volume.id] = {"vgname": f"@group {mountpoint}@", "lvname": f"@volume {mountpoint}@"}
-            self.fates.say(volume.location, "stood in", f"the volume group {volume.value('vgname')} is renamed, and is on the LUN {name} of {STORAGE_HOST}")
+            self.dispositions.record(volume.location, "stood in", f"the volume group {volume.value('vgname')} is renamed, and is on the LUN {name} of {STORAGE_HOST}")
         self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
         self.luns().append(lun)
-        self.pages[mountpoint] = dict(_expected_files(self._original, mountpoint, self.fates))
-        self.fates.say(resource.parameters.get("device", ("", resource.location))[1], "stood in",
+        self.pages[mountpoint] = dict(_expected_files(self._config, mountpoint, self.dispositions))
+        self.dispositions.record(resource.parameters.get("device", ("", resource.location))[1], "stood in",
                        f"{device}: {fstype} on the LUN {name}")
         return name
 
-    def _name(self, device: str, wanted: str) -> str:
+    def _volume_name(self, device: str, wanted: str) -> str:
         if device not in self._names:
             name = identifier(wanted, "disk")
             while name in self._names.values():
@@ -155,7 +155,7 @@ def monitor_setting(resource: Primitive) -> dict[str, str]:
     return {"monitor": format_duration(min(intervals) if intervals else 0.0)}
 
 
-def _expected_files(config: SourceConfig, mountpoint: str, fates: Dispositions) -> Iterator[tuple[str, str]]:
+def _expected_files(config: SourceConfig, mountpoint: str, dispositions: Dispositions) -> Iterator[tuple[str, str]]:
     """Yield (relative path, text) of the files that applications expect below ``mountpoint``.
 
     These are an index page in each document root, and a placeholder in each log folder.
@@ -168,7 +168,7 @@ def _expected_files(config: SourceConfig, mountpoint: str, fates: Dispositions) 
                 continue
             relative = full_path.relative_to(mountpoint)
             if not is_guest_path(str(full_path)) or str(relative)[0] in ".-":
-                fates.say(file.source.at(file.source.line_of(match.start())), "left out",
+                dispositions.record(file.source.at(file.source.line_of(match.start())), "left out",
                           f"{path}: no page is created there: use a plain path without '..'")
                 continue
             if directive.lower() in ("documentroot", "root"):

@@ -15,10 +15,10 @@ from fenceline.config.convert.pacemaker.cib import import_cib
 from fenceline.config.convert.cluster_conf_cib import KNOWN_ATTRIBUTES, CibTranslation, TranslatedService, status_action
 from fenceline.config.convert.cman import note_cman_settings, note_unknown_attributes
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.fence_devices import CONNECTION_PARAMETERS
+from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs, set_pairs
-from fenceline.config.formats.cluster_conf import as_corosync_conf, by_name, is_flag_set, section_items, service_resources, shared_resources
+from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, by_name, is_flag_set, section_items, service_resources, shared_resources
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
@@ -54,7 +54,7 @@ def import_cluster_conf(draft: Draft, source: Source) -> Draft:
     _set_fencing(draft, source, root, translation.configuration)
     for service in translation.services:
         _adapt_storage_resources(draft, source, service)
-    import_cib(draft, source, translation.configuration, (source, as_corosync_conf(root)))
+    import_cib(draft, source, translation.configuration, (source, cman_as_corosync_conf(root)))
     _set_recovery(draft, source, translation.services)
     return draft
 

@@ -1,65 +1,72 @@
-"""The members, votes and times of a cluster.conf, as Corosync has them: of cman's own services, or below a Pacemaker
-that ran on cman, as in RHEL 6."""
+"""Notes on the cman settings in a cluster.conf that a topology cannot express.
+
+They apply whether rgmanager runs on top of cman or, as in RHEL 6, Pacemaker does.
+"""
 
 from __future__ import annotations
 
-from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.cmanwords import say_cman, votes_of
+from collections.abc import Collection
+
 from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.cib.values import format_pair
+from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, has_services, quorum_device_votes, section_items
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 
 def below_pacemaker(draft: Draft, source: Source) -> Directive:
-    """What a corosync.conf would say, of a cluster.conf that stands beside a CIB.
+    """Return the equivalent corosync.conf for a cluster.conf that accompanies a CIB.
 
     Raises:
-        FencelineError: it has services of its own, so that it is another cluster's.
+        FencelineError: If the cluster.conf has its own services, and so belongs to another cluster.
     """
     root = parse_xml(source)
     if has_services(root):
-        raise FencelineError(f"{source.name} has services of its own: it and the configuration of Pacemaker are of two "
-                             "clusters")
-    draft.note(source.name, "cman below Pacemaker: here it is Corosync, with the same members, votes and times")
-    say_cman(draft, source, root)
-    for one in (one for block in root.all("fencedevices") for one in block.all("fencedevice")):
-        if one.get("agent") != "fence_pcmk":  # which hands over to Pacemaker's own
-            draft.note(source.at(one.line), f"fencedevice {one.get('name')} ({one.get('agent')}): not expressed: "
-                                            "Pacemaker's own devices fence")
-    return membership(root)
+        raise FencelineError(f"{source.name} has its own services: it and the Pacemaker configuration are of two clusters")
+    draft.note(source.name, "cman below Pacemaker: replaced by Corosync, with the same members, votes and timeouts")
+    note_cman_settings(draft, source, root)
+    for device in section_items(root, "fencedevices", "fencedevice"):
+        if device.get("agent") != "fence_pcmk":  # That agent only delegates to Pacemaker.
+            draft.note(source.at(device.line), f"fencedevice {device.get('name')} ({device.get('agent')}): not expressed: only Pacemaker's fence devices are used")
+    return cman_as_corosync_conf(root)
 
 
-def has_services(root: Element) -> bool:
-    """Whether rgmanager runs something of it."""
-    return any(one.tag in ("service", "vm") for block in root.all("rm") for one in block.children)
+def note_cman_settings(draft: Draft, source: Source, root: Element) -> None:
+    """Add a note for each setting of totem, cman, the quorum disk and the fence daemon that is not converted."""
+    cman, totem, quorumd, daemon = (root.first(tag) or Element(tag, {}, 1)
+                                    for tag in ("cman", "totem", "quorumd", "fence_daemon"))
+    for name in sorted(set(totem.attributes) - {"token", "consensus"}):
+        draft.note(source.at(totem.line), f"totem {name}={totem.get(name)}: not expressed")
+    if quorumd.attributes or quorumd.children:
+        _note_quorum_disk(draft, source, quorumd, quorum_device_votes(root))
+    for name in sorted(set(cman.attributes) - {"two_node", "expected_votes", "quorum_dev_poll"}):
+        draft.note(source.at(cman.line), f"cman {name}={cman.get(name)}: not expressed")
+    for child in cman.children:
+        draft.note(source.at(child.line), f"cman <{child.tag}>: the topology uses knet for heartbeats")
+    delays = ("post_fail_delay", "post_join_delay")
+    for name in delays:
+        if daemon.get(name, "0") not in ("0", "3"):
+            draft.note(source.at(daemon.line), f"{name}={daemon.get(name)}: the topology fences without this delay")
+    known = {*delays, "clean_start"} if daemon.get("clean_start") == "0" else delays
+    note_unknown_attributes(draft, source, daemon, known, "fence_daemon")
 
 
-def membership(root: Element) -> Directive:
-    """What a corosync.conf would say of the cluster.conf ``root``."""
-    members = {one.get("name"): one for block in root.all("clusternodes") for one in block.all("clusternode")}
-    cman, totem = (root.first(tag) or Element(tag, {}, root.line) for tag in ("cman", "totem"))
-    disk = root.first("quorumd")
+def _note_quorum_disk(draft: Draft, source: Source, quorumd: Element, votes: int) -> None:
+    location = source.at(quorumd.line)
+    interval, tko = quorumd.get("interval", "1"), quorumd.get("tko", "10")
+    if "interval" in quorumd.attributes or "tko" in quorumd.attributes:
+        dead_s = draft.parse_number(interval, location) * draft.parse_number(tko, location)
+        draft.note(location, f"quorumd interval={interval} tko={tko}: a node counts as dead after {dead_s} s: not expressed: the topology has only the token timeout")
+    known = {"label", "device", "interval", "tko"} | ({"votes"} if quorumd.get("votes") == str(votes) else set())
+    note_unknown_attributes(draft, source, quorumd, known, "quorumd")
+    for heuristic in quorumd.all("heuristic"):
+        details = "".join(f", {name} {heuristic.get(name)}" for name in ("score", "interval", "tko") if heuristic.get(name))
+        draft.note(source.at(heuristic.line), f"heuristic {heuristic.get('program')}{details}: not expressed: the quorum device decides only by which nodes reach it")
 
-    def said(line: int, **words: str) -> list[Directive]:
-        return [Directive((name, value), line) for name, value in words.items() if value]
-    # cman adds nothing to the token for more nodes
-    timing = said(totem.line, version="2", cluster_name=root.get("name"), token=totem.get("token", "10000"),
-                  token_coefficient="0", consensus=totem.get("consensus"))
-    quorum = said(cman.line, provider="corosync_votequorum")
-    if disk is not None:
-        net = Directive(("net",), disk.line, said(disk.line, host="quorum-disk", algorithm=(
-            "lms" if votes_of(root) > 1 else "ffsplit")))
-        quorum.append(Directive(("device",), disk.line, [*said(disk.line, model="net"), net]))
-    elif cman.get("two_node") == "1":
-        # a node that boots alone goes on when it has fenced the other
-        quorum += said(cman.line, two_node="1", wait_for_all="0")
-    else:
-        quorum += said(cman.line, expected_votes=cman.get("expected_votes"))
-    nodes = []
-    for name, one in members.items():
-        others = {f"ring{number}_addr": other.get("name") for number, other in enumerate(one.all("altname"), 1)}
-        nodes.append(Directive(("node",), one.line, said(one.line, name=name, nodeid=one.get("nodeid"), ring0_addr=name,
-                                                         quorum_votes=one.get("votes"), **others)))
-    return Directive((), 1, [Directive(("totem",), totem.line, timing), Directive(("quorum",), cman.line, quorum),
-                             Directive(("nodelist",), root.line, nodes)])
+
+def note_unknown_attributes(draft: Draft, source: Source, element: Element, known: Collection[str], label: str) -> None:
+    """Add a note that starts with ``label`` for each attribute of ``element`` that is not in ``known``."""
+    for name in sorted(set(element.attributes) - set(known)):
+        draft.note(source.at(element.line), f"{label}: {format_pair(name, element.get(name))}: not expressed")

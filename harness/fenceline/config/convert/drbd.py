@@ -7,10 +7,11 @@ members, whether it fences) are checked afterwards.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from fenceline.config.formats.drbd import device_paths, section_device_paths
 from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.draft import Draft
@@ -159,27 +160,6 @@ def _import_resource(draft: Draft, source: Source, block: Directive, commons: It
     if len(volumes) > 1:
         draft.note(source.at(block.line), f"{resource_name} has {len(volumes)} volumes: each becomes a separate resource, and is promoted separately")
     _note_unknown_options(draft, source, block)
-
-
-def device_paths(resource: Directive) -> set[str]:
-    """Return all device paths of ``resource``, from any of its sections."""
-    paths, queue = {f"/dev/drbd/by-res/{resource.words[1]}"}, [resource]
-    for block in queue:  # breadth first: the list grows during the loop
-        paths |= set(section_device_paths(block))
-        queue += [directive for directive in block.body or () if directive.body is not None]
-        if block.name == "volume" and len(block.words) > 1:
-            paths.add(f"/dev/drbd/by-res/{resource.words[1]}/{block.words[1]}")
-    return paths | {f"/dev/drbd/by-res/{resource.words[1]}/0"}
-
-
-def section_device_paths(block: Directive) -> Iterator[str]:
-    """Yield the device paths in a section: "/dev/drbd1", "minor 1" or "/dev/drbd_r minor 1"."""
-    for directive in block.all("device"):
-        words = directive.words[1:]
-        if words and words[0].startswith("/"):
-            yield words[0]
-        if "minor" in words[:-1]:
-            yield f"/dev/drbd{words[words.index('minor') + 1]}"
 
 
 def _convert_options(draft: Draft, blocks: Iterable[tuple[Source, Directive]]) -> dict[str, Any]:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from fenceline.config.formats.ha_cf import TIMES
 from fenceline.config.formats import booleans
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.fence_devices import DUMMY_AGENTS, stronger_fencing_remark
+from fenceline.config.convert.pacemaker.fence_devices import stronger_fencing_remark
+from fenceline.config.formats.cib.fencing import DUMMY_AGENTS
 from fenceline.config.formats.ha_cf import MEDIA, IRRELEVANT_DIRECTIVES, HaCfLine, parse_ha_cf, runs_pacemaker
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.formats.names import identifier, is_address
@@ -17,7 +19,6 @@ from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.units import format_duration
 
 _MIN_KEEPALIVE_S = 0.05  # the shortest keepalive that a topology accepts
-TIMES = ("keepalive", "warntime", "deadtime", "initdead", "deadping")
 _KNOWN_DIRECTIVES = frozenset({*TIMES, "node", "udpport", "ucast", "mcast", "bcast", "serial", "ping", "ping_group", "respawn",
                    "auto_failback", "nice_failback", "stonith", "stonith_host", "crm"})
 _MAX_LINKS = 8

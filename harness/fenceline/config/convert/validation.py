@@ -26,7 +26,7 @@ def validate_topology(raw: dict[str, Any], origin: str, note: Callable[[str], No
             return parse_topology(raw, origin)
         except TopologyError as error:
             message = str(error)
-        mistakes = list(dict.fromkeys(re.findall(r"to plant that mistake say mistakes: \[([\w-]+)\]", message)))
+        mistakes = list(dict.fromkeys(re.findall(r"to seed this defect on purpose, set mistakes: \[([\w-]+)\]", message)))
         if not mistakes or "mistakes" in raw:
             break
         raw["mistakes"] = mistakes

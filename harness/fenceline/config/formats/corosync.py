@@ -7,9 +7,43 @@ import re
 from collections.abc import Collection, Sequence
 from itertools import combinations
 
-from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.names import is_address
+from fenceline.config.formats.blocks import Directive, parse_blocks
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
+
+
+def parse_corosync(source: Source) -> Directive:
+    """Parse corosync.conf. The space after a colon is optional, as in ``token:5000``.
+
+    Raises:
+        FencelineError: If braces do not match.
+    """
+    root = parse_blocks(source, "#", by_line=True)
+    queue = [root]
+    for block in queue:  # breadth first: the list grows during the loop
+        for directive in block.body or ():
+            name, sign, value = directive.name.partition(":") if directive.body is None else (directive.name, "", "")
+            if sign and value:
+                directive.words = (f"{name}:", value, *directive.words[1:])
+        queue += [directive for directive in block.body or () if directive.body is not None]
+    return root
+
+
+def nodelist_nodes(root: Directive) -> list[Directive]:
+    """Return the ``node`` blocks of the nodelist."""
+    return [node for block in root.all("nodelist") for node in block.all("node")]
+
+
+def are_listed_by_address(nodes: Sequence[Directive]) -> bool:
+    """Return whether ``nodes`` are listed only by address, in which case Pacemaker uses their host names."""
+    return all(is_address(name) for node in nodes for name in node_names(node))
+
+
+def node_names(node: Directive) -> list[str]:
+    """Return the name and the addresses of a nodelist entry."""
+    values = values_of(node)
+    return [values[key].value for key in sorted(values) if key == "name" or is_ring_address_key(key)]
 
 
 def ring_addresses(node: Directive) -> dict[str, str]:
@@ -59,7 +93,7 @@ def shared_link_network(nodes: Sequence[Directive]) -> tuple[str, bool]:
     return f"the links of a node are in one network{unless}", not unless
 
 
-def count_links(notes: Draft, source: Source, root: Directive, nodes: Sequence[Directive]) -> int:
+def count_links(notes: NoteCollector, source: Source, root: Directive, nodes: Sequence[Directive]) -> int:
     """Return the number of links between ``nodes``, and note problems with them.
 
     Each ``ringX_addr`` is a link. With ``rrp_mode``, Corosync 2 also takes links from the ``interface`` blocks.
@@ -94,7 +128,7 @@ def values_of(block: Directive) -> dict[str, Directive]:
     return {directive.name.rstrip(":"): directive for directive in block.body or ()}
 
 
-def note_unknown_options(notes: Draft, source: Source, block: Directive, known: Collection[str]) -> None:
+def note_unknown_options(notes: NoteCollector, source: Source, block: Directive, known: Collection[str]) -> None:
     """Add a note for each option in ``block`` that is not in ``known``."""
     for directive in block.body or ():
         if directive.name.rstrip(":") not in known:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats import booleans
-from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 
 #: Directives that do not affect how the cluster reacts to failures.
@@ -15,6 +15,7 @@ IRRELEVANT_DIRECTIVES = frozenset({"logfile", "debugfile", "logfacility", "use_l
                     "autojoin", "baud", "syslogmsgfmt"})
 MEDIA = ("ucast", "mcast", "bcast")
 _ALIASES = {"udp": "bcast"}  # obsolete name: current name
+TIMES = ("keepalive", "warntime", "deadtime", "initdead", "deadping")
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +37,7 @@ def parse_ha_cf(source: Source) -> dict[str, list[HaCfLine]]:
     return directives
 
 
-def as_corosync_conf(notes: Draft, source: Source) -> Directive:
+def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
     """Return the corosync.conf equivalent of ha.cf with ``crm respawn``: the members, links and failure timeout.
 
     Other directives get a note.

@@ -45,6 +45,11 @@ WEB_SERVER = re.compile(r"nginx|apache2?$|httpd|haproxy|lighttpd")
 ADDRESS_AGENTS = ("IPaddr2", "IPaddr")
 LOCK_MANAGER_AGENTS = ("controld", "o2cb", "lvmlockd", "clvm")
 CLUSTER_FILESYSTEMS = ("gfs2", "ocfs2")
+#: The well-known port of each application.
+KNOWN_PORTS = {"mysql": 3306, "mariadb": 3306, "mysqld": 3306, "pgsql": 5432, "postgresql": 5432, "nfsserver": 2049,
+               "redis": 6379, "tomcat": 8080, "haproxy": 80, "vsftpd": 21, "named": 53, "oracle": 1521, "db2": 50000,
+               "apache": 80, "apache2": 80, "httpd": 80, "nginx": 80, "lighttpd": 80, "postfix": 25, "dovecot": 143,
+               "smb": 445, "smbd": 445, "samba": 445}
 
 
 def typical_start_s(agent: str) -> float:

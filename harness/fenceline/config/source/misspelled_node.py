@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.pacemaker.fence_devices import parse_targets
+from fenceline.config.formats.cib.fencing import parse_targets
 
 
 def correct_misspelled_node(cib: Cib, members: Sequence[str], corosync: Directive | None,

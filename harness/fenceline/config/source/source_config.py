@@ -24,8 +24,8 @@ from fenceline.config.source.misspelled_node import correct_misspelled_node
 from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.pacemaker.cib import infer_members
-from fenceline.config.formats.cluster_conf import as_corosync_conf, has_services
-from fenceline.config.convert.pacemaker.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
+from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, has_services
+from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.formats.crm.truncation import is_truncated
 from fenceline.config.formats.crm.statements import extract_statements
 from fenceline.config.formats.crm.parser import parse_crm
@@ -194,7 +194,7 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
         _use_heartbeat_membership(config)
     if config.cib is not None and config.cluster_conf is not None:
         source, root = config.cluster_conf
-        config.corosync = config.corosync or BlockFile(source, as_corosync_conf(root))
+        config.corosync = config.corosync or BlockFile(source, cman_as_corosync_conf(root))
         config.cluster_conf = None
     try:
         _check_complete(config)

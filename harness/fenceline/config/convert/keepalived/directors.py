@@ -30,8 +30,6 @@ _KNOWN_OPTIONS = frozenset({"state", "interface", "virtual_router_id", "priority
 #: Options that normally differ between directors. The differences are converted, or irrelevant.
 _PER_DIRECTOR_OPTIONS = frozenset({"state", "priority", "nopreempt", "interface", "unicast_src_ip", "unicast_peer", "mcast_src_ip",
                   "authentication", "global_defs", "preempt_delay"})
-#: The blocks of an instance that list floating addresses.
-ADDRESS_BLOCKS = ("virtual_ipaddress", "virtual_ipaddress_excluded")
 
 
 @dataclass(frozen=True, slots=True)

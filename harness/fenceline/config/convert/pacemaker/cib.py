@@ -16,7 +16,8 @@ from fenceline.config.formats.cib.values import (
     read_settings,
 )
 from fenceline.config.convert.cman import below_pacemaker
-from fenceline.config.convert.pacemaker.corosync import are_listed_by_address, import_corosync, nodelist_nodes, parse_corosync
+from fenceline.config.convert.pacemaker.corosync import import_corosync
+from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.fence_devices import device_targets
 from fenceline.config.formats.ha_cf import as_corosync_conf

@@ -215,7 +215,7 @@ class ConstraintReader:
             elif len(mirrored) == 2 or abs(score) < INFINITY or unit_role not in ("", "started"):
                 self._draft.note(location, f"{label}: not expressed")
             elif its_role not in _PROMOTED:
-                instance = "one that is not promoted" if its_role else "an unpromoted replica"
+                instance = "an unpromoted replica" if its_role else "any replica, promoted or not"
                 self._draft.note(location, f"{label}: not expressed: it is about {instance}, of {mirror}")
             elif score < 0:
                 self._constraints.apart_from_promoted.setdefault(mirror, []).append(unit)

@@ -7,7 +7,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fenceline.config.formats.blocks import Directive, parse_blocks
+from fenceline.config.formats.corosync import nodelist_nodes, node_names
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import is_ring_address_key, count_links, note_unknown_options, value_of, values_of
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
@@ -26,23 +27,6 @@ _KNOWN_OPTIONS = {"totem": {"version", "cluster_name", "interface", "ip_version"
 #: Sections that do not affect how the cluster reacts to failures.
 _IRRELEVANT_SECTIONS = ("logging", "system", "aisexec", "amf", "uidgid", "compatibility:")
 MAX_VOTES = 16  # per node, in a topology
-
-
-def parse_corosync(source: Source) -> Directive:
-    """Parse corosync.conf. The space after a colon is optional, as in ``token:5000``.
-
-    Raises:
-        FencelineError: If braces do not match.
-    """
-    root = parse_blocks(source, "#", by_line=True)
-    queue = [root]
-    for block in queue:  # breadth first: the list grows during the loop
-        for directive in block.body or ():
-            name, sign, value = directive.name.partition(":") if directive.body is None else (directive.name, "", "")
-            if sign and value:
-                directive.words = (f"{name}:", value, *directive.words[1:])
-        queue += [directive for directive in block.body or () if directive.body is not None]
-    return root
 
 
 def import_corosync(draft: Draft, source: Source, root: Directive, ids: Mapping[str, str]) -> int:
@@ -82,16 +66,6 @@ def import_corosync(draft: Draft, source: Source, root: Directive, ids: Mapping[
     if links > 8:
         draft.note(source.name, f"{links} links: only 8 are kept")
     return min(links, 8)
-
-
-def nodelist_nodes(root: Directive) -> list[Directive]:
-    """Return the ``node`` blocks of the nodelist."""
-    return [node for block in root.all("nodelist") for node in block.all("node")]
-
-
-def are_listed_by_address(nodes: Sequence[Directive]) -> bool:
-    """Return whether ``nodes`` are listed only by address, in which case Pacemaker uses their host names."""
-    return all(is_address(name) for node in nodes for name in node_names(node))
 
 
 def _has_provider(quorum: Directive) -> bool:
@@ -147,12 +121,6 @@ def _match_nodes(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: M
             draft.note(location, f"{' '.join(names) or 'a node'} is not a node of the CIB: left out")
     return {number: machine for _, node in nodes
             if (number := value_of(node, "nodeid")) and (machine := _draft_node(draft, node, ids))}
-
-
-def node_names(node: Directive) -> list[str]:
-    """Return the name and the addresses of a nodelist entry."""
-    values = values_of(node)
-    return [values[key].value for key in sorted(values) if key == "name" or is_ring_address_key(key)]
 
 
 def _draft_node(draft: Draft, node: Directive, ids: Mapping[str, str]) -> str | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS, DUMMY_AGENTS, TEST_ONLY_AGENTS, CONNECTION_PARAMETERS, parse_targets
 from fenceline.config.formats.cib.values import Settings, convert_duration, is_default, read_settings, format_pair
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, note_operation_settings
@@ -12,16 +13,6 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
 
-#: Agents that use IPMI, as the topology's does.
-IPMI_AGENTS = ("fence_ipmilan", "external/ipmi", "fence_idrac", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_imm")
-#: Agents that report a node as off without switching it off.
-DUMMY_AGENTS = ("null", "fence_dummy", "external/nothing")
-#: Agents that are suitable only for testing: the dummies, and those that need a person or a responsive node.
-TEST_ONLY_AGENTS = (*DUMMY_AGENTS, "external/ssh", "ssh", "fence_ssh", "meatware", "fence_manual", "suicide")
-#: Connection parameters of a BMC. The virtual BMCs have their own.
-CONNECTION_PARAMETERS = frozenset({"hostname", "hostlist", "nodename", "ip", "ipaddr", "username", "login", "userid", "password",
-                        "passwd", "password_script", "passwd_script", "lanplus", "interface", "auth",
-                        "cipher", "passwd_method", "ipport", "port", "plug"})
 _KNOWN_PARAMETERS = CONNECTION_PARAMETERS | {"pcmk_host_list", "pcmk_host_map", "pcmk_host_check", "pcmk_delay_base", "delay"}
 
 
@@ -146,15 +137,6 @@ def device_targets(device: Element) -> list[str]:
 def _targets_in_parameters(values: Mapping[str, str]) -> list[str]:
     text = next((values[key] for key in ("pcmk_host_list", "hostlist", "hostname") if values.get(key)), "")
     return parse_targets(text, values.get("pcmk_host_map", ""))
-
-
-def parse_targets(host_list: str, host_map: str) -> list[str]:
-    """Return the hosts in a device's ``host_list`` or, if that is empty, in its ``host_map``."""
-    if host_list:  # external/libvirt uses host:domain
-        return [host.partition(":")[0] for host in re.split(r"[ ,;\s]+", host_list) if host]
-    # "alpha:1;beta:2,3": the ports of a host are separated by commas
-    pairs = re.split(r"[;\s]+", host_map)
-    return list(dict.fromkeys(re.split(r"[:=]", pair)[0] for pair in pairs if pair))
 
 
 def _set_delay(draft: Draft, device: str, host: str, delay: str, location: str) -> None:

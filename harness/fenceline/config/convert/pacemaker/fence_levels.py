@@ -10,9 +10,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fenceline.config.formats.cib.fencing import level_devices
 from fenceline.config.formats.cib.values import read_settings
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.fence_devices import IPMI_AGENTS, parse_targets
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS, parse_targets
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -67,11 +68,6 @@ def convert_levels(draft: Draft, levels: Levels) -> dict[str, Any] | None:
             draft.note(device.location, f"{device.name}: {device.agent}: replaced by a virtual BMC per node and fence_ipmilan")
     return {"method": "levels", "levels": level_names,
             "pdus": {name: {"outlets": outlets} for name, outlets in pdus.items()}}
-
-
-def level_devices(level: Element) -> list[str]:
-    """Return the device ids of a ``<fencing-level>``."""
-    return [name for name in re.split(r"[,\s]+", level.get("devices")) if name]
 
 
 def read_levels(draft: Draft, source: Source, configuration: Element, devices: Sequence[Element]) -> Levels:

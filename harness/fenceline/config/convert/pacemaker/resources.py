@@ -311,8 +311,8 @@ class ResourceConverter(DrbdClones):
             elif key != "resource-stickiness" and (key != "priority" or not self._uses_priorities) and not is_default(
                     DEFAULT_SETTINGS | _GROUP_DEFAULTS, key, value):
                 self._draft.note(location, f"{element.get('id')}: {key}={value}: not expressed")
-        for one in element.all("utilization"):
-            self._draft.note(self._source.at(one.line), f"{element.get('id')}: utilization: not expressed")
+        for block in element.all("utilization"):
+            self._draft.note(self._source.at(block.line), f"{element.get('id')}: utilization: not expressed")
         return meta
 
     def _convert_primitive(self, primitive: Element, group: list[dict[str, Any]],

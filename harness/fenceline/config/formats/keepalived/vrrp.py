@@ -11,6 +11,8 @@ from fenceline.config.formats.blocks import Directive
 OWNER_PRIORITY = 255  # the priority of the address owner, which nothing lowers
 #: keepalived's defaults.
 _DEFAULTS = {"advert_int": "1"}
+#: The blocks of an instance that list floating addresses.
+ADDRESS_BLOCKS = ("virtual_ipaddress", "virtual_ipaddress_excluded")
 
 
 def priority_of(instance: Directive) -> int:

@@ -123,13 +123,13 @@ def _expected_votes_message(expected: int, votes: int) -> str:
     return f"expected_votes is {expected}, but there are {votes} votes: {consequence}"
 
 
-@rule("one-link", "corosync.conf(5), nodelist: ring1_addr", SHOWN_BY_LINK_LOSS)
+@rule("one-link", "corosync.conf(5), nodelist: ring1_addr", SHOWN_BY_LINK_LOSS, severity="note")
 def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync has only one link, so a single cable or switch failure partitions the cluster."""
     corosync = config.corosync
     nodes = nodes_of(corosync) if corosync else []
     if len(nodes) > 1 and not any(directive.name.startswith("ring1_addr") for node in nodes for directive in node.body or ()):
-        yield diagnostic_at(*(corosync.at(node) for node in nodes), is_note=True,
+        yield diagnostic_at(*(corosync.at(node) for node in nodes),
                  message="Corosync has only one link: unless it is a bond, the failure of one cable or switch partitions the cluster")
 
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.convert.drbd import device_paths
+from fenceline.config.formats.drbd import device_paths
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, SHOWN_BY_REPLICATION_LOSS, diagnostic_at, rule
 from fenceline.config.lint.drbd.resource_view import drbd_resources

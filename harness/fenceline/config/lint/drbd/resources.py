@@ -11,7 +11,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLI
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import ring_addresses
-from fenceline.config.convert.drbd import device_paths
+from fenceline.config.formats.drbd import device_paths
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.drbd.resource_view import DrbdResource, drbd_resources
 from fenceline.config.lint.mounts import mounted_devices

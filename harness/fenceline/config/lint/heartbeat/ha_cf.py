@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.convert.pacemaker.fence_devices import TEST_ONLY_AGENTS
-from fenceline.config.convert.heartbeat import TIMES
+from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
+from fenceline.config.formats.ha_cf import TIMES
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import Diagnostic, RULES, SHOWN_BY_COLD_START, SHOWN_BY_LINK_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
 from fenceline.config.lint.heartbeat.haresources import misspelled_nodes

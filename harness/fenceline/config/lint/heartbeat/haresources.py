@@ -10,7 +10,7 @@ from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.line_files import LineFile
-from fenceline.config.convert.drbd import device_paths
+from fenceline.config.formats.drbd import device_paths
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/|::|$)")

@@ -11,7 +11,7 @@ from pathlib import PurePosixPath
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.keepalived.directors import ADDRESS_BLOCKS
+from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network
 from fenceline.config.lint.keepalived.vrrp_instances import Instance, instances, find_script
 

@@ -14,7 +14,7 @@ _SCRIPT_IN_TMP = re.compile(r"[\"']?(\S*\b(sh|bash|dash|python\d?|perl)\s+)?/(va
 _SLOW_ADVERT_S = 10.0  # the default is 1 s
 
 
-@rule("not-announced", "keepalived.conf(5): garp_master_repeat, vrrp_garp_master_repeat", SHOWN_BY_POWER_LOSS)
+@rule("not-announced", "keepalived.conf(5): garp_master_repeat, vrrp_garp_master_repeat", SHOWN_BY_POWER_LOSS, severity="note")
 def not_announced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """garp_master_repeat is 0, so keepalived before 2.0.7 sends no gratuitous ARP after a failover.
 
@@ -24,7 +24,7 @@ def not_announced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for directive in (directive for block in file.root.all("global_defs", "vrrp_instance")
                      for directive in block.all("garp_master_repeat", "vrrp_garp_master_repeat")):
             if directive.value == "0":
-                yield diagnostic_at(file.at(directive), is_note=True, message=f"{directive.name} is 0: keepalived before 2.0.7 does not announce the VIPs, so clients keep sending to the lost node")
+                yield diagnostic_at(file.at(directive), message=f"{directive.name} is 0: keepalived before 2.0.7 does not announce the VIPs, so clients keep sending to the lost node")
 
 
 @rule("director-value-voids", "keepalived.conf(5): interface, accept, advert_int, script, enable_script_security",

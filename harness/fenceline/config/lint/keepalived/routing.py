@@ -6,7 +6,7 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.convert.keepalived.directors import ADDRESS_BLOCKS
+from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, network_24, node_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule

@@ -16,7 +16,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS,
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.keepalived.directors import ADDRESS_BLOCKS
+from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.formats.keepalived.preprocessor import INCLUDES
 from fenceline.config.convert.keepalived.track_scripts import is_web_check
 from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, VrrpInstance, advert_mismatches

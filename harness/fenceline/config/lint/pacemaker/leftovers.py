@@ -67,7 +67,7 @@ def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[
         yield diagnostic_at(location, message=f"resource-stickiness is less than 0 ({', '.join(names)}): the resource leaves its node whenever another node can run it")
 
 
-@cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", SHOWN_BY_REJOIN)
+@cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", SHOWN_BY_REJOIN, severity="note")
 def check_automatic_failback(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A location preference outweighs a resource's stickiness, which causes an automatic failback."""
     cib = config.cib
@@ -80,11 +80,11 @@ def check_automatic_failback(config: SourceConfig, _budget: float) -> Iterator[D
         outweighs = score >= INFINITY or score > stickiness > len(sticky_resources)
         if sticky_resources and outweighs and constraint.get("node") and not constraint.get("id").startswith("cli-"):
             comparison = "all other nodes" if score >= INFINITY else f"other nodes by {score}, more than its stickiness of {stickiness}"
-            yield diagnostic_at(cib.at(constraint), is_note=True,
+            yield diagnostic_at(cib.at(constraint),
                      message=f"{sticky_resources[0].top_level_id} prefers {constraint.get('node')} to {comparison}, so its resource-stickiness has no effect: it fails back, with a second outage, when that node returns")
 
 
-@cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", SHOWN_BY_REJOIN)
+@cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", SHOWN_BY_REJOIN, severity="note")
 def check_missing_stickiness(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several services have no stickiness, so Pacemaker rebalances them when a node returns."""
     cib = config.cib
@@ -93,7 +93,7 @@ def check_missing_stickiness(config: SourceConfig, _budget: float) -> Iterator[D
     free = [members for unit, members in colocated_services(cib).items() if unit not in cib.clones.keys() | cib.constrained_ids | sticky
             and not placed & {unit, *(resource.id for resource in members)}]
     if len(free) > 1 and len(config.members) > 1:
-        yield diagnostic_at(*(members[0].location for members in free), is_note=True,
+        yield diagnostic_at(*(members[0].location for members in free),
                  message=f"{' and '.join(members[0].top_level_id for members in free)} have no resource-stickiness, so Pacemaker spreads them evenly: when a lost node returns, one of them moves there, with a second outage")
 
 

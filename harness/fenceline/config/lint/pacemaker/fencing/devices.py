@@ -11,8 +11,8 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHO
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.source.fence_devices import PDU_AGENTS
 from fenceline.config.formats.cib.values import is_true
-from fenceline.config.convert.pacemaker.fence_devices import IPMI_AGENTS
-from fenceline.config.convert.pacemaker.fence_levels import level_devices
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS
+from fenceline.config.formats.cib.fencing import level_devices
 from fenceline.config.lint.addresses import address_resources
 from fenceline.config.lint.pacemaker.fencing.levels import level_targets
 
@@ -147,13 +147,13 @@ def check_fenced_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                      message=f"{resource.id} is on {disk}, but {reservation_devices[0].id} fences only {', '.join(sorted(fenced_disks))}: a lost node and its successor may both write to it")
 
 
-@cib_rule("addresses-stay", "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key", SHOWN_BY_HANG)
+@cib_rule("addresses-stay", "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key", SHOWN_BY_HANG, severity="note")
 def check_storage_only_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Only storage is fenced, so a hung or isolated node keeps its floating addresses."""
     cib = config.cib
     by_address = address_resources(cib)
     if has_fencing(cib) and cib.devices and all(device.type in RESERVATION_AGENTS for device in cib.devices) and by_address:
-        yield diagnostic_at(*(resource.location for resources in by_address.values() for resource in resources), is_note=True,
+        yield diagnostic_at(*(resource.location for resources in by_address.values() for resource in resources),
                  message=f"{cib.devices[0].id} cuts a lost node off from the disks, but leaves it powered on: a node that only hung or was isolated keeps {', '.join(by_address)}, unless its watchdog checks its key (fence_scsi_check)")
 
 
@@ -173,5 +173,5 @@ def check_device_monitored(config: SourceConfig, _budget: float) -> Iterator[Dia
     missing = [device for device in (config.cib.devices if has_fencing(config.cib) else ())
                if not any(op.interval > 0 for op in device.ops("monitor")) and not is_sbd(device)]
     if missing and not is_true(config.cib.properties, "maintenance-mode", False):
-        yield diagnostic_at(*(device.location for device in missing), is_note=True,
+        yield diagnostic_at(*(device.location for device in missing),
                  message=f"{', '.join(device.id for device in missing)}: no monitor: a failed device goes unnoticed until it is needed")

@@ -9,7 +9,7 @@ from fenceline.config.source.cib_view import Cib, natural_number, short_name
 from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.convert.pacemaker.fence_levels import level_devices
+from fenceline.config.formats.cib.fencing import level_devices
 from fenceline.config.formats.xml_tree import Element
 
 

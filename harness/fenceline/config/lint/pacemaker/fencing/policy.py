@@ -11,7 +11,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_PARTITION, 
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.placement import allowed_nodes, nothing_may_run, location_scores
 from fenceline.config.formats.cib.values import score_or_zero, parse_seconds
-from fenceline.config.convert.pacemaker.fence_devices import TEST_ONLY_AGENTS
+from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.lint.pacemaker.unknown_references import unknown_nodes

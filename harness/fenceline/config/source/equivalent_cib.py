@@ -1,4 +1,4 @@
-"""Heartbeat's haresources as Pacemaker groups, so that the lint rules for a CIB apply to it too."""
+"""An equivalent CIB for a cluster of rgmanager or of Heartbeat, so that code for Pacemaker applies to it too."""
 
 from __future__ import annotations
 
@@ -6,11 +6,20 @@ import re
 from dataclasses import replace
 
 from fenceline.config.source.cib_view import Cib
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import BlockFile, SourceConfig
+from fenceline.config.convert.cluster_conf_cib import CibTranslation
+from fenceline.config.formats.cluster_conf import cman_as_corosync_conf
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.formats.cib.builder import CibBuilder, add_element, add_operation, add_pairs
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/(\d+))?(?:/([A-Za-z][\w.:-]*))?")
+
+
+def with_cluster_conf_cib(config: SourceConfig) -> SourceConfig:
+    """Return ``config`` with a CIB and a corosync.conf that are equivalent to its cluster.conf."""
+    source, root = config.cluster_conf
+    return replace(config, cib=Cib(source, CibTranslation(root).configuration),
+                   corosync=BlockFile(source, cman_as_corosync_conf(root)))
 
 
 def with_haresources_cib(config: SourceConfig) -> SourceConfig:
