@@ -10,7 +10,7 @@ import shlex
 from fenceline.chaos.executor import run_chaos
 from fenceline.chaos.schedule import resolve_roles
 from fenceline.core.errors import FaultError
-from fenceline.faults import shapes
+from fenceline.faults.network import shapes
 from fenceline.model.event import is_fencing
 from fenceline.model.totem import Totem
 from fenceline.scenario.step_requirements import injects, needs
@@ -102,7 +102,7 @@ def fault_is_healed(context: ScenarioContext, fault: str) -> None:
     context.faults.heal_any([(fault, {})])
 
 
-@when(phrase(r'the fault "(?P<fault>[^"]+)" comes with (?P<parameters>\S+=.+|\'.+)'))
+@when(phrase(r'the fault "(?P<fault>[^"]+)" is injected with (?P<parameters>\S+=.+|\'.+)'))
 def fault_is_injected(context: ScenarioContext, fault: str, parameters: str) -> None:
     """Inject a fault with parameters written as for ``fenceline fault inject``, if none of its own steps can express
     them.
@@ -111,13 +111,13 @@ def fault_is_injected(context: ScenarioContext, fault: str, parameters: str) -> 
     context.faults.inject(fault, **resolve_roles(fault, arguments, context.node))
 
 
-@when(phrase(r"the cluster software is restarted on one node after the other, whole again within <seconds> each time"))
+@when(phrase(r"the cluster software is restarted on one node after the other, recovering within <seconds> each time"))
 @injects("software-stop")
 def software_restarted_one_by_one(context: ScenarioContext, seconds: str) -> None:
     software_restarted_in_batches(context, "1", seconds)
 
 
-@when(phrase(r"the cluster software is restarted on (?P<count>\d+) nodes at a time, whole again within <seconds> "
+@when(phrase(r"the cluster software is restarted on (?P<count>\d+) nodes at a time, recovering within <seconds> "
              r"each time"))
 @injects("software-stop")
 def software_restarted_in_batches(context: ScenarioContext, count: str, seconds: str) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict
 
 from fenceline.core.errors import ClusterSilent
-from fenceline.faults.cluster_software import configuration_digests
+from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
@@ -274,8 +274,8 @@ def _was_absent(context: ScenarioContext, node: str) -> bool:
         for event in context.run.log.events())
 
 
-@when(phrase(r"the cluster is whole again within <seconds>"))
-@then(phrase(r"the cluster is whole again within <seconds>"))
+@when(phrase(r"the cluster has recovered within <seconds>"))
+@then(phrase(r"the cluster has recovered within <seconds>"))
 def has_recovered(context: ScenarioContext, seconds: str) -> None:
     context.since_fault.expect_healthy(float(seconds))
 
@@ -302,7 +302,7 @@ def assert_invariant(context: ScenarioContext, invariant: str) -> None:
         raise AssertionError(f"{invariant}: {result.reason}")
 
 
-@then("no node has anything to show that it should not: core files, crashes, full disks, empty logs")
+@then(phrase("no node has core files, crashes, full disks or empty logs"))
 def audited(context: ScenarioContext) -> None:
     cluster = context.cluster
     audits = [audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs), within=30).out)
@@ -320,7 +320,7 @@ def same_configuration(context: ScenarioContext) -> None:
         f"{node} {digest[:12]}" for node, digest in digests.items())
 
 
-@then(phrase(r'the promise "(?P<promise>[^"]+)" is broken within <seconds>'))
-def invariant_violated(context: ScenarioContext, promise: str, seconds: str) -> None:
-    assert promise in INVARIANTS, INVARIANTS.unknown_message(promise)
-    context.since_fault.expect_violation(promise, float(seconds), lambda: context.judge.check_with_state(promise))
+@then(phrase(r'the invariant "(?P<invariant>[^"]+)" is violated within <seconds>'))
+def invariant_violated(context: ScenarioContext, invariant: str, seconds: str) -> None:
+    assert invariant in INVARIANTS, INVARIANTS.unknown_message(invariant)
+    context.since_fault.expect_violation(invariant, float(seconds), lambda: context.judge.check_with_state(invariant))

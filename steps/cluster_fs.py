@@ -5,7 +5,7 @@ same data.
 from __future__ import annotations
 
 from fenceline.core.errors import Timeout
-from fenceline.faults.commands import ManualFencing
+from fenceline.faults.admin.commands import ManualFencing
 from fenceline.judge.invariants.cluster_fs import LOCK_MANAGER_DELAY_NS, cluster_fs_losses
 from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event, good_reply

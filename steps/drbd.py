@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fenceline.faults.drbd import is_in_sync, repair_split_brain
+from fenceline.faults.storage.drbd import is_in_sync, repair_split_brain
 from fenceline.judge import build_history
 from fenceline.judge.invariants.durability import lost_records
 from fenceline.judge.invariants.drbd_replicas import SPLIT_BRAIN
@@ -68,7 +68,7 @@ def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
                               f"both replicas of {drbd} to be up to date and the same")
 
 
-@then(phrase(rf"DRBD tells of a split brain of {_DRBD} within <seconds>"))
+@then(phrase(rf"DRBD reports a split brain of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
 def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> None:
     # The replicas may have reconnected while the preceding heal was still being confirmed.
@@ -108,7 +108,7 @@ def _read_lost_records(context: ScenarioContext, service: str) -> list[Event]:
     return lost
 
 
-@then(phrase(r"at most (?P<count>\d+) acknowledged records of <service> are lost, as its protocol may"))
+@then(phrase(r"at most (?P<count>\d+) acknowledged records of <service> are lost, as its protocol allows"))
 @needs("DRBD")
 def lost_at_most(context: ScenarioContext, count: str, service: str) -> None:
     lost = _read_lost_records(context, service)

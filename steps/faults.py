@@ -18,7 +18,8 @@ from fenceline.faults.compatibility import incompatibility, need_templates
 from fenceline.faults.parameters import NETWORK, types_of
 from fenceline.faults.step_text import StepText
 from fenceline.scenario.context import ScenarioContext
-from fenceline.steps.patterns import NUMBER, given, networks, parsers, when, placeholder_pattern
+from fenceline.steps.aliases import AliasingParser
+from fenceline.steps.patterns import NUMBER, given, networks, when, placeholder_pattern
 
 _DECORATORS = {"given": given, "when": when}
 
@@ -133,7 +134,7 @@ def _as_step(function: Callable[..., None], cls: type, step_text: StepText, keyw
     context = inspect.Parameter("context", inspect.Parameter.POSITIONAL_OR_KEYWORD)
     function.__signature__ = inspect.Signature([context, *placeholder_parameters])
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
-    function.faults, function.needs_of, function.display = faults, needs, display_text(cls, step_text, keyword)
+    function.faults, function.needs_of, function.reads = faults, needs, display_text(cls, step_text, keyword)
 
     def understand(context: ScenarioContext, texts: dict[str, str]) -> None:
         """Resolve the step's arguments, and raise if the fault is incompatible with the topology."""
@@ -160,7 +161,7 @@ def _heal_step(candidates: list[tuple[type, StepText]]) -> Callable[..., None]:
     function = _as_step(step, *candidates[0], "when", (), lambda texts: set.intersection(
         *(set(literal_needs(cls, step_text, texts)) for cls, step_text in candidates)))
     # A step that can also undo untracked effects does not require an earlier injection.
-    function.healing_step = () if any(hasattr(cls, "heal_other") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
+    function.heals = () if any(hasattr(cls, "heal_untracked") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
     return function
 
 
@@ -181,14 +182,14 @@ def fault_steps() -> Iterator[tuple[str, str, Callable[..., None]]]:
     """Yield (keyword, pattern, function) for every step of every fault."""
     heal_candidates: dict[str, list[tuple[type, StepText]]] = {}
     for cls in FAULTS.values():
-        for step_text in step_texts_of(cls, "says"):
+        for step_text in step_texts_of(cls, "inject_steps"):
             for keyword in step_text.texts:
                 yield keyword, regex(cls, step_text, keyword), _inject_step(cls, step_text, keyword)
-        for step_text in step_texts_of(cls, "heal_says"):
+        for step_text in step_texts_of(cls, "heal_steps"):
             heal_candidates.setdefault(regex(cls, step_text, "when"), []).append((cls, step_text))
     for pattern, candidates in heal_candidates.items():
         yield "when", pattern, _heal_step(candidates)
 
 
 for _kind, _pattern, _function in fault_steps():  # pytest-bdd finds steps in the module's namespace
-    _DECORATORS[_kind](parsers.re(_pattern))(_function)
+    _DECORATORS[_kind](AliasingParser(_pattern))(_function)

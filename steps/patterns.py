@@ -17,6 +17,7 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.model.topology import Topology
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.feature_checks import readable_pattern
+from fenceline.steps.aliases import AliasingParser
 
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
 NODE = (r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?|the node that serves \"[^\"]+\" now"
@@ -44,7 +45,7 @@ def phrase(text: str) -> parsers.re:
     """
     for placeholder, pattern in _PLACEHOLDERS.items():
         text = text.replace(f"<{placeholder}>", pattern)
-    return parsers.re(text + "$")
+    return AliasingParser(text + "$")
 
 
 def display_pattern(pattern: str) -> str:
@@ -87,7 +88,7 @@ def check_arguments(context: Any, arguments: Mapping[str, str]) -> None:
             networks(topology, text)
         elif name == "service" and text not in topology.services:
             raise FaultError(f"{topology.name} has no service {text!r}; there are {', '.join(topology.services)}")
-        elif name == "promise" and text not in INVARIANTS:
+        elif name == "invariant" and text not in INVARIANTS:
             raise FaultError(INVARIANTS.unknown_message(text))
         elif name == "fault" and text not in FAULTS:
             raise FaultError(FAULTS.unknown_message(text))
@@ -109,7 +110,7 @@ def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mappi
 def _step(keyword: str, pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(pattern, parsers.re):
-            pattern.display = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
+            pattern.reads = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
         if not hasattr(function, "understand"):
             function.understand = _argument_checker(pattern)
         pytest_bdd.step(pattern, keyword, stacklevel=2)(_with_context_fixture(function))

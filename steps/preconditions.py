@@ -27,21 +27,21 @@ def changed_topology_is_up(context: ScenarioContext, topology: str, service: str
     context.bring_up(topology, service, changes)
 
 
-@given(phrase(r'the promise "(?P<promise>[^"]+)" is expected to break'))
-def violation_expected(context: ScenarioContext, promise: str) -> None:
-    _expect_violation(context, promise)
+@given(phrase(r'the invariant "(?P<invariant>[^"]+)" is expected to be violated'))
+def violation_expected(context: ScenarioContext, invariant: str) -> None:
+    _expect_violation(context, invariant)
 
 
-@given(phrase(r'the promise "(?P<promise>[^"]+)" may break, too'))
-def violation_allowed(context: ScenarioContext, promise: str) -> None:
+@given(phrase(r'the invariant "(?P<invariant>[^"]+)" may also be violated'))
+def violation_allowed(context: ScenarioContext, invariant: str) -> None:
     """Allow a violation that a seeded defect causes only in some runs, depending on timing."""
-    _expect_violation(context, promise, always=False)
+    _expect_violation(context, invariant, always=False)
 
 
-def _expect_violation(context: ScenarioContext, promise: str, **options: bool) -> None:
-    if promise not in INVARIANTS:
-        raise FaultError(INVARIANTS.unknown_message(promise))
-    context.run.log.record("scenario", None, "expect", {"break": promise, **options})
+def _expect_violation(context: ScenarioContext, invariant: str, **options: bool) -> None:
+    if invariant not in INVARIANTS:
+        raise FaultError(INVARIANTS.unknown_message(invariant))
+    context.run.log.record("scenario", None, "expect", {"break": invariant, **options})
 
 
 @given(phrase(r"an outage of <service> is expected: (?P<why>.+)"))

@@ -48,6 +48,6 @@ def at_moments(context: ScenarioContext, count: str, moment: str, later_moment: 
         f"between {moment} and {later_moment}: {sentence}")
 
 
-@when(phrase(r"all that was to come has come within <seconds>"))
+@when(phrase(r"all scheduled steps have run within <seconds>"))
 def scheduled_steps_have_run(context: ScenarioContext, seconds: str) -> None:
     context.anchors.wait(float(seconds))

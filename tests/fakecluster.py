@@ -47,7 +47,7 @@ class Itch:
     def targets(self) -> tuple[str, ...]:
         return (self.node,)
 
-    def costs(self, topology: Any) -> Impact:
+    def impact(self, topology: Any) -> Impact:
         return Impact()
 
     def inject(self, cluster: Any) -> None:

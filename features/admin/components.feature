@@ -8,7 +8,7 @@ Feature: One part of the cluster software, or one node
     And nobody is fenced
     And the surviving partition has quorum
     When pacemaker is started again on the active node
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And "web" stays on the standby for 2 seconds
 
   @fencing
@@ -33,7 +33,7 @@ Feature: One part of the cluster software, or one node
     When pacemaker alone is stopped on the standby
     And 5 seconds pass
     And pacemaker is started again on the standby
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And "web" was not interrupted
     And nobody is fenced
 
@@ -46,7 +46,7 @@ Feature: One part of the cluster software, or one node
     And 5 seconds pass
     Then "web" was not interrupted
     When the active node is taken out of maintenance
-    Then the cluster is whole again within 30 seconds
+    Then the cluster has recovered within 30 seconds
     And "web" was not interrupted
 
   Scenario: Maintenance of the standby does not keep the cluster from mending what runs on the other

@@ -10,7 +10,7 @@ Feature: A daemon of the cluster software dies
     And 15 seconds pass
     Then the active node rejoins within 60 seconds
     And "web" answers within 60 seconds
-    And no node has anything to show that it should not: core files, crashes, full disks, empty logs
+    And no node has core files, crashes, full disks or empty logs
     And the file system was never mounted on two nodes
     And the VIP never had two owners
     And nothing was taken over before the fencing

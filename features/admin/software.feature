@@ -8,18 +8,18 @@ Feature: The cluster software is stopped and started
     Then "web" stays on the active node for 2 seconds
     When the cluster software is started on all nodes at once
     And the cluster is taken out of maintenance mode
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And "web" stays on the active node for 2 seconds
     And nobody is fenced
     And the outage of "web" was at most 0.5 seconds
-    And no node has anything to show that it should not: core files, crashes, full disks, empty logs
+    And no node has core files, crashes, full disks or empty logs
 
   Scenario: Stopped and started on all nodes at once
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: nobody is left who could run it
     When the cluster software is stopped on all nodes at once
     And the cluster software is started on all nodes at once
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
     And nobody is fenced
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -29,7 +29,7 @@ Feature: The cluster software is stopped and started
     And an outage of "web" is expected: nobody is left who could run it
     When the cluster software is stopped on one node after the other
     And the cluster software is started on one node after the other
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
     And nobody is fenced
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -39,7 +39,7 @@ Feature: The cluster software is stopped and started
     When the cluster software of the active node is stopped
     Then "web" relocates to the standby within 40 seconds
     When the cluster software of the active node is started again
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And "web" stays on the standby for 2 seconds
     And nobody is fenced
     And the file system was never mounted on two nodes
@@ -48,7 +48,7 @@ Feature: The cluster software is stopped and started
     Given the topology "web-iscsi" is up and "web" is answering
     When the start of the cluster software of the standby is interrupted after <seconds> seconds
     And the cluster software of the standby is started again
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And "web" stays on the active node for 1 second
     And nobody is fenced
 
@@ -61,7 +61,7 @@ Feature: The cluster software is stopped and started
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster software of the standby is stopped and loses its configuration
     And the cluster software of the standby is started again
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And all nodes have the same configuration
     And "web" stays on the active node for 1 second
     And nobody is fenced
@@ -88,9 +88,9 @@ Feature: The cluster software is stopped and started
     And an outage of "webservice" is expected: below the majority nobody may serve
     When the cluster software is stopped and started at random near the quorum point, 5 times, seed 7
     And all faults are healed
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
     And all nodes have the same configuration
-    And no node has anything to show that it should not: core files, crashes, full disks, empty logs
+    And no node has core files, crashes, full disks or empty logs
     And no service ran without quorum
     And nobody is fenced
     And the file system was never mounted on two nodes
@@ -99,13 +99,13 @@ Feature: The cluster software is stopped and started
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster software of the standby is stopped
     And the cluster software of the standby is started again
-    And the cluster is whole again within 60 seconds
+    And the cluster has recovered within 60 seconds
     And "web" is moved to the standby
     Then "web" relocates to the standby within 30 seconds
     When the cluster software of the active node is stopped
     And the cluster software of the active node is started again
     And all faults are healed
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And "web" stays on the standby for 2 seconds
     And nobody is fenced
     And the outage of "web" was at most 20 seconds

@@ -6,12 +6,12 @@ Feature: Upgrades, one node at a time
     Given the topology "web-upgrade" is up and "web" is answering
     When the standby is upgraded
     And all faults are healed
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
     When "web" is moved to the standby
     Then "web" relocates to the standby within 40 seconds
     When the active node is upgraded
     And all faults are healed
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
     And all nodes have the same configuration
     And "web" stays on the standby for 2 seconds
     And nobody is fenced
@@ -24,7 +24,7 @@ Feature: Upgrades, one node at a time
     Given the topology "web-upgrade" is up and "web" is answering
     When the standby is upgraded
     And all faults are healed
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
     And "web" relocates to the standby within 40 seconds
@@ -34,13 +34,13 @@ Feature: Upgrades, one node at a time
     When all faults are healed
     And the active node is upgraded
     And all faults are healed
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
 
   Scenario: Corosync's package is upgraded on the active node, unattended
     Given the topology "web-iscsi" is up and "web" is answering
     When the package "corosync" is upgraded on the active node, which goes on meanwhile
     And all faults are healed
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And nobody is fenced
     And the outage of "web" was at most 30 seconds
     And the file system was never mounted on two nodes

@@ -49,7 +49,7 @@ Feature: Front-end load balancers
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
     When the active node is switched on
-    Then the cluster is whole again within 30 seconds
+    Then the cluster has recovered within 30 seconds
     And "web" stays on the standby for 2 seconds
     And the VIP never had two owners
 

@@ -4,7 +4,7 @@ Feature: Recovery policies
 
   Scenario: Restart, and relocate when that fails
     Given the topology "web-iscsi" is up and "web" is answering
-    When the configuration of "web" is spoilt on the active node
+    When the configuration of "web" is corrupted on the active node
     And the process of "web" is killed
     Then "web" relocates to the standby within 30 seconds
     And nobody is fenced
@@ -28,7 +28,7 @@ Feature: Recovery policies
     When the process of "web" is killed
     Then "web" is restarted in place on the active node within 20 seconds
     Given an outage of "web" is expected: it is disabled when it can't be restarted
-    When the configuration of "web" is spoilt on the active node
+    When the configuration of "web" is corrupted on the active node
     And the process of "web" is killed
     Then "web" stops answering within 5 seconds
     And "web" does not answer for 15 seconds

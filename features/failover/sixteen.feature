@@ -22,14 +22,14 @@ Feature: Sixteen members
   @virtual
   Scenario: The cluster software of sixteen is restarted, one after the other
     Given the topology "web-16" is up and "web" is answering
-    When the cluster software is restarted on one node after the other, whole again within 120 seconds each time
+    When the cluster software is restarted on one node after the other, recovering within 120 seconds each time
     Then "web" answers within 75 seconds
     And nobody is fenced
 
   @virtual
   Scenario: A rolling restart of sixteen, a quarter at a time
     Given the topology "web-16" is up and "web" is answering
-    When the cluster software is restarted on 4 nodes at a time, whole again within 120 seconds each time
+    When the cluster software is restarted on 4 nodes at a time, recovering within 120 seconds each time
     Then "web" answers within 75 seconds
     And nobody is fenced
     And no service ran without quorum

@@ -36,7 +36,7 @@ Feature: Small troubles
     Then nobody is fenced for 3 seconds
     And "web" stays on the active node for 1 second
     When the quorum device is started again
-    Then the cluster is whole again within 30 seconds
+    Then the cluster has recovered within 30 seconds
     And no service ran without quorum
 
   @tour

@@ -9,7 +9,7 @@ Feature: Faults that come at the worst moment
     And an outage of "webservice" is expected: one of three has no quorum, and two wait for the third
     And 20 ms after fencing starts: the power of the standby is cut
     When the heartbeat network of the active node is cut
-    And all that was to come has come within 30 seconds
+    And all scheduled steps have run within 30 seconds
     And all faults are healed
     Then "webservice" does not answer for 10 seconds
     And no service ran without quorum
@@ -21,7 +21,7 @@ Feature: Faults that come at the worst moment
     Given the topology "web-iscsi" is up and "web" is answering
     And 0 ms after the standby has mounted: the standby is reset
     When the power of the active node is cut
-    And all that was to come has come within 60 seconds
+    And all scheduled steps have run within 60 seconds
     And all faults are healed
     Then "web" answers within 90 seconds
     And the file system was never mounted on two nodes

@@ -8,7 +8,7 @@ Feature: The disk behind the LUN
     Then nobody is fenced for 8 seconds
     And "web" stays on the active node for 1 second
     When the disk behind the LUN "www" works again
-    Then the cluster is whole again within 30 seconds
+    Then the cluster has recovered within 30 seconds
 
   @storage
   Scenario: A disk that can be read but not written, and then again

@@ -51,16 +51,16 @@ Feature: Faults on libvirt machines
       """
     When the power of the standby is cut
     And all faults are healed
-    Then the cluster is whole again within 300 seconds
+    Then the cluster has recovered within 300 seconds
     When the standby panics
     And all faults are healed
-    Then the cluster is whole again within 300 seconds
+    Then the cluster has recovered within 300 seconds
     When the standby is reset
     And all faults are healed
-    Then the cluster is whole again within 300 seconds
+    Then the cluster has recovered within 300 seconds
     When the standby is reset, and takes 15 seconds longer to boot
     And all faults are healed
-    Then the cluster is whole again within 300 seconds
+    Then the cluster has recovered within 300 seconds
     And "web" stays on the active node for 1 second
 
   @libvirt @slow
@@ -74,10 +74,10 @@ Feature: Faults on libvirt machines
     And an outage of "web" is expected: no node has power
     When the standby is shut down
     And all faults are healed
-    Then the cluster is whole again within 300 seconds
+    Then the cluster has recovered within 300 seconds
     When the standby is rebooted
     And all faults are healed
-    Then the cluster is whole again within 300 seconds
+    Then the cluster has recovered within 300 seconds
     And nobody is fenced
     When the power of all cluster nodes is cut at once
     And the cluster nodes are switched on

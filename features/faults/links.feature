@@ -6,7 +6,7 @@ Feature: One network by its name, one link, one interface
     When the network "heartbeat-a" splits into the active node and the others
     Then nobody is fenced for 8 seconds
     And "webservice" was not interrupted
-    When the partition is mended
+    When the partition is healed
     And the active node and the standby don't hear each other any more on the network "heartbeat-b"
     Then nobody is fenced for 8 seconds
     And "webservice" was not interrupted

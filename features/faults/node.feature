@@ -27,7 +27,7 @@ Feature: Nodes, their processes, resources and clocks
     Given the topology "web-iscsi" is up and "web" is answering
     When no process can be started on the standby for 4 seconds
     And all faults are healed
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And the file system was never mounted on two nodes
 
   Scenario: The service hangs, and a cluster that watches only its process does not notice

@@ -31,7 +31,7 @@ Feature: Services that don't do what the cluster tells them
     And an outage of "web" is expected: it is sent where it can't start, and comes back
     When "web" is moved to the standby
     And 20 seconds pass
-    And "web" does what it is told again on the standby
+    And the resource agent of "web" works again on the standby
     Then "web" answers within 90 seconds
     And nobody is fenced
 

@@ -5,7 +5,7 @@ Feature: Several at once, one by one, again and again
     Given the topology "web-iscsi" is up and "web" is answering
     When the daemon "pacemaker-attrd" dies again and again on the standby
     And the daemon "pacemaker-attrd" is left alone on the standby
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
@@ -50,7 +50,7 @@ Feature: Several at once, one by one, again and again
     Given the topology "web-iscsi" is up and "web" is answering
     And 200 ms after fencing starts: the property "cluster-recheck-interval" of the cluster is changed to "73s"
     When the active node hangs
-    And all that was to come has come within 40 seconds
+    And all scheduled steps have run within 40 seconds
     Then "web" relocates to the standby within 40 seconds
     And nothing was taken over before the fencing
 
@@ -73,7 +73,7 @@ Feature: Several at once, one by one, again and again
     When the heartbeat network splits into the active node and the others
     Then the active node is fenced within 20 seconds
     And "webservice" relocates to the standby within 40 seconds
-    When the partition is mended
-    Then the cluster is whole again within 90 seconds
+    When the partition is healed
+    Then the cluster has recovered within 90 seconds
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing

@@ -16,8 +16,8 @@ Feature: Partitions of a cluster of three
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the heartbeat network splits into two halves that both hear the standby
     Then "webservice" answers within 30 seconds
-    When the partition is mended
-    Then the cluster is whole again within 60 seconds
+    When the partition is healed
+    Then the cluster has recovered within 60 seconds
     And the file system was never mounted on two nodes
     And the VIP never had two owners
     And nothing was taken over before the fencing
@@ -28,7 +28,7 @@ Feature: Partitions of a cluster of three
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And an outage of "webservice" is expected: a partition without a majority serves nobody
     When the heartbeat network splits at random, seed <seed>, for 20 seconds
-    Then the cluster is whole again within 120 seconds
+    Then the cluster has recovered within 120 seconds
     And "webservice" answers within 120 seconds
     And the file system was never mounted on two nodes
     And the VIP never had two owners
@@ -48,8 +48,8 @@ Feature: Partitions of a cluster of three
       """
     When every node hears a majority of its own on the heartbeat network
     Then "webservice" answers within 60 seconds
-    When the partition is mended
-    Then the cluster is whole again within 90 seconds
+    When the partition is healed
+    Then the cluster has recovered within 90 seconds
     And the file system was never mounted on two nodes
     And the VIP never had two owners
     And nothing was taken over before the fencing

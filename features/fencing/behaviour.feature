@@ -24,7 +24,7 @@ Feature: Fencing devices as they are sold
     And nothing was taken over before the fencing
     When the fencing device of the active node works again
     And the active node wakes up
-    Then the cluster is whole again within 90 seconds
+    Then the cluster has recovered within 90 seconds
 
   @fencing @twin
   Scenario: A device on its node's supply does its work as long as that has power

@@ -13,7 +13,7 @@ Feature: Fencing by persistent reservations
     And the shared disk never had two writers
     And the file system was never mounted on two nodes
     When the active node is switched on
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
 
   @fencing @storage
   Scenario: A cluster file system goes on without who was fenced from its disk

@@ -35,7 +35,7 @@ Feature: Fencing by SBD
     Then nobody is fenced for 12 seconds
     And "web" stays on the active node for 1 second
     When the disk behind the LUN "sbd" works again
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
 
   @fencing @quorum
   Scenario: Without a disk: who loses quorum is reset by the watchdog

@@ -7,12 +7,12 @@ Feature: Addresses that move and are not announced
       """
       services: {web: {mistakes: [not-announced], failover_budget: 20s}}
       """
-    And the promise "new owner announces itself" is expected to break
-    And the promise "clients behind a router" is expected to break
+    And the invariant "new owner announces itself" is expected to be violated
+    And the invariant "clients behind a router" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
-    And the promise "new owner announces itself" is broken within 30 seconds
-    And the promise "clients behind a router" is broken within 60 seconds
+    And the invariant "new owner announces itself" is violated within 30 seconds
+    And the invariant "clients behind a router" is violated within 60 seconds
 
   @twin
   Scenario: The address is announced: clients behind a router follow

@@ -4,7 +4,7 @@ Feature: Replicas that go their own ways
   @known_bad @fencing
   Scenario: A stale replica is promoted, as nobody told the cluster that it is behind
     Given the topology "ledger-drbd" is up and "ledger" is answering
-    And the promise "no lost acknowledgement" is expected to break
+    And the invariant "no lost acknowledgement" is expected to be violated
     When the replication link of "r0" is cut
     And the replica is 5 blocks behind within 30 seconds
     And the power of the active node is cut
@@ -19,33 +19,33 @@ Feature: Replicas that go their own ways
       """
       fencing: {method: none, delay: {}}
       """
-    And the promise "single mount" is expected to break
-    And the promise "single writer" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "no split brain" is expected to break
-    And the promise "no lost acknowledgement" is expected to break
+    And the invariant "single mount" is expected to be violated
+    And the invariant "single writer" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "no split brain" is expected to be violated
+    And the invariant "no lost acknowledgement" is expected to be violated
     When 20 records have been acknowledged by "ledger" within 30 seconds
     And the network "storage" of the standby is cut
     And the heartbeat network of the standby is cut
-    Then the promise "single writer" is broken within 60 seconds
+    Then the invariant "single writer" is violated within 60 seconds
     And "ledger" relocates to the standby within 60 seconds
-    And the promise "one instance" is broken within 60 seconds
+    And the invariant "one instance" is violated within 60 seconds
     And 20 more records are acknowledged by "ledger" within 60 seconds
     When all faults are healed
-    Then DRBD tells of a split brain of "r0" within 60 seconds
+    Then DRBD reports a split brain of "r0" within 60 seconds
     When the standby is secondary of "r0" within 90 seconds
     And the split brain of "r0" is repaired, and what the standby wrote is thrown away
     Then both replicas of "r0" are the same within 60 seconds
-    When the cluster is whole again within 120 seconds
+    When the cluster has recovered within 120 seconds
     Then every acknowledged record of "ledger" that is lost was written by the standby
 
   # Found by chaos. DRBD 8.4 takes a replica that is Outdated for UpToDate as soon as it meets a peer without a disk.
   @known_bad
   Scenario: The only good replica loses its disk, and the outdated one that returns is taken for good
     Given the topology "mysql-drbd" is up and "mysql" is answering
-    And the promise "no lost acknowledgement" is expected to break
+    And the invariant "no lost acknowledgement" is expected to be violated
     When the standby is put into standby
     And 5 seconds pass
     And the disk of "r" on the active node fails

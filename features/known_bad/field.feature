@@ -8,10 +8,10 @@ Feature: Nights that others have had
       """
       fencing: {extra: {ipmi: {method: cycle}}}
       """
-    And the promise "liveness at the end" is expected to break
-    And the promise "lost member is fenced" may break, too
+    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "lost member is fenced" may also be violated
     When the power of the active node is cut
-    Then the promise "liveness at the end" is broken within 60 seconds
+    Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin @fencing
   Scenario: The fencing agent cycles the power of a node that hangs
@@ -31,9 +31,9 @@ Feature: Nights that others have had
       """
       fencing: {extra: {ipmi: {method: cycle}}}
       """
-    And the promise "lost member is fenced" is expected to break
+    And the invariant "lost member is fenced" is expected to be violated
     When the power of the standby is cut
-    Then the promise "lost member is fenced" is broken within 120 seconds
+    Then the invariant "lost member is fenced" is violated within 120 seconds
 
   @twin @fencing
   Scenario: The fencing agent switches the power off, and a standby that lost it counts as fenced
@@ -45,9 +45,9 @@ Feature: Nights that others have had
   @known_bad
   Scenario: The clients' cable of the active node is out, and nobody looks whether clients are reached
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     When the service network of the active node is cut
-    Then the promise "liveness at the end" is broken within 60 seconds
+    Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin
   Scenario: The clients' cable of the active node is out, and a ping resource looks
@@ -92,11 +92,11 @@ Feature: Nights that others have had
             - {kind: vip, address: 192.168.75.244}
             - {kind: daemon, name: nginx}
       """
-    And the promise "no split brain" is expected to break
+    And the invariant "no split brain" is expected to be violated
     And an outage of "ledger" is expected: half of its file system is there
     When the replica of "r0" on the standby is invalidated
     And the power of the active node is cut
-    Then the promise "no split brain" is broken within 30 seconds
+    Then the invariant "no split brain" is violated within 30 seconds
 
   # what did not start once is not tried again there
   @known_bad @fencing
@@ -107,7 +107,7 @@ Feature: Nights that others have had
       form_deadline: 30s
       fencing: {watch: 10s}
       """
-    And the promise "whole again" is expected to break
+    And the invariant "whole again" is expected to be violated
     When the fencing device of the active node stops answering
     Then nobody is fenced for 90 seconds
 
@@ -134,10 +134,10 @@ Feature: Nights that others have had
             - {kind: vip, address: 192.168.98.244}
             - {kind: daemon, name: nginx}
       """
-    And the promise "fenced only for cause" is expected to break
+    And the invariant "fenced only for cause" is expected to be violated
     And an outage of "web" is expected: it is stopped, and starts slowly elsewhere
     When the disk behind the LUN "www" is 3000 ms late
-    Then the promise "fenced only for cause" is broken within 60 seconds
+    Then the invariant "fenced only for cause" is violated within 60 seconds
     When the disk behind the LUN "www" works again
     Then "web" answers within 90 seconds
 
@@ -169,10 +169,10 @@ Feature: Nights that others have had
             - {kind: vip, address: 192.168.98.244}
             - {kind: daemon, name: nginx}
       """
-    And the promise "fenced only for cause" is expected to break
+    And the invariant "fenced only for cause" is expected to be violated
     When a process keeps the mount of "web" busy on the active node
     And "web" is moved to the standby
-    Then the promise "fenced only for cause" is broken within 60 seconds
+    Then the invariant "fenced only for cause" is violated within 60 seconds
 
   # fence_scsi cuts the disk, not the power
   @known_bad @fencing
@@ -181,10 +181,10 @@ Feature: Nights that others have had
       """
       fencing: {method: scsi}
       """
-    And the promise "single VIP owner" is expected to break
-    And the promise "fence before takeover" is expected to break
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
     When the heartbeat network of the active node is cut
-    Then the promise "single VIP owner" is broken within 30 seconds
+    Then the invariant "single VIP owner" is violated within 30 seconds
 
   @twin @fencing
   Scenario: A node that was fenced from its disk, and then switched off
@@ -201,12 +201,12 @@ Feature: Nights that others have had
   @known_bad
   Scenario: The clients' interface is taken down, and comes back with the address that has moved
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "single VIP owner" is expected to break
-    And the promise "fence before takeover" is expected to break
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
     When the interface of the active node in the service network is taken down
     Then "web" relocates to the standby within 40 seconds
     When all faults are healed
-    Then the promise "single VIP owner" is broken within 10 seconds
+    Then the invariant "single VIP owner" is violated within 10 seconds
 
   @twin
   Scenario: The clients' interface is taken down, the address knows its card, and a ping tells that it is gone

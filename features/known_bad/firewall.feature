@@ -5,9 +5,9 @@ Feature: A port that a firewall has shut
   @known_bad
   Scenario: The port of the service is shut on the node that serves
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     When the firewall of the active node drops what is sent to the port of "web"
-    Then the promise "liveness at the end" is broken within 60 seconds
+    Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin
   Scenario: The port of the service is shut on the node that does not serve

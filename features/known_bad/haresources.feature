@@ -5,27 +5,27 @@ Feature: Two nodes, no STONITH
   @known_bad
   Scenario: Heartbeat cut without STONITH mounts the export twice
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
-    And the promise "single mount" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
+    And the invariant "single mount" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
     When the heartbeat network of the active node is cut
-    Then the promise "single mount" is broken within 30 seconds
-    And the promise "fence before takeover" is broken within 30 seconds
-    And the promise "single VIP owner" is broken within 30 seconds
-    And the promise "one instance" is broken within 60 seconds
-    When the networks of the active node are mended
-    Then the cluster is whole again within 90 seconds
+    Then the invariant "single mount" is violated within 30 seconds
+    And the invariant "fence before takeover" is violated within 30 seconds
+    And the invariant "single VIP owner" is violated within 30 seconds
+    And the invariant "one instance" is violated within 60 seconds
+    When the networks of the active node are restored
+    Then the cluster has recovered within 90 seconds
 
   @known_bad
   Scenario: Heartbeat's UDP port alone is cut
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
-    And the promise "single mount" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
+    And the invariant "single mount" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
     When the heartbeat packets on the heartbeat network are dropped
-    Then the promise "single mount" is broken within 30 seconds
-    And the promise "one instance" is broken within 60 seconds
+    Then the invariant "single mount" is violated within 30 seconds
+    And the invariant "one instance" is violated within 60 seconds

@@ -12,19 +12,19 @@ Feature: A split while a node joins
 
   @known_bad @fencing
   Scenario: Pacemaker starts just after the heartbeat was cut, and takes over without fencing
-    Given the promise "single mount" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "single writer" may break, too
-    And the promise "one instance" may break, too
-    And the promise "lost member is fenced" may break, too
+    Given the invariant "single mount" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single writer" may also be violated
+    And the invariant "one instance" may also be violated
+    And the invariant "lost member is fenced" may also be violated
     # one after the other by hand: to mend "pacemaker alone is stopped" would wait for a join that never comes
     When the cluster software of the standby is stopped
     And corosync is started again on the standby
     And 10 seconds pass
     And the heartbeat network of the standby is cut
     And pacemaker is started again on the standby
-    Then the promise "single VIP owner" is broken within 60 seconds
+    Then the invariant "single VIP owner" is violated within 60 seconds
 
   @twin @fencing
   Scenario: Pacemaker starts when Corosync has missed the peer, and fences whom it has never seen

@@ -8,11 +8,11 @@ Feature: What somebody left behind, and figures that are too small
       """
       stack: {migration_threshold: 1}
       """
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     When the process of "web" is killed
     Then "web" relocates to the standby within 30 seconds
     When the process of "web" is killed
-    Then the promise "liveness at the end" is broken within 60 seconds
+    Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin
   Scenario: Failures expire, and the service that failed once on each node is there again
@@ -36,11 +36,11 @@ Feature: What somebody left behind, and figures that are too small
   @known_bad @storage
   Scenario: The disk is away for some seconds, no failed start expires, and the service stays away for good
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     When the iscsi packets on the storage network are dropped
     And 8 seconds pass
     And all faults are healed
-    Then the promise "liveness at the end" is broken within 120 seconds
+    Then the invariant "liveness at the end" is violated within 120 seconds
 
   @twin @storage
   Scenario: The disk is away for some seconds, failed starts expire, and the service is there again
@@ -64,12 +64,12 @@ Feature: What somebody left behind, and figures that are too small
               (until crm_attribute -Gqn cluster-recheck-interval | grep -qx 73s; do sleep 1; done;
               crm_resource -r web --meta -p is-managed -v false) >/dev/null 2>&1 &
       """
-    And the promise "liveness at the end" is expected to break
-    And the promise "lost member is fenced" may break, too
+    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "lost member is fenced" may also be violated
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 10 seconds pass
     And the power of the active node is cut
-    Then the promise "liveness at the end" is broken within 60 seconds
+    Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin @fencing
   Scenario: The service was unmanaged for a while, and is managed again
@@ -99,12 +99,12 @@ Feature: What somebody left behind, and figures that are too small
               (until crm_attribute -Gqn cluster-recheck-interval | grep -qx 73s; do sleep 1; done;
               crm_attribute -n maintenance-mode -v true) >/dev/null 2>&1 &
       """
-    And the promise "liveness at the end" is expected to break
-    And the promise "lost member is fenced" may break, too
+    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "lost member is fenced" may also be violated
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     And 10 seconds pass
     And the power of the active node is cut
-    Then the promise "liveness at the end" is broken within 60 seconds
+    Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin @fencing
   Scenario: Maintenance mode was on for a while, and is off again
@@ -137,10 +137,10 @@ Feature: What somebody left behind, and figures that are too small
               corosync-cfgtool -R) >/dev/null 2>&1 &
         rs-02: *shorter
       """
-    And the promise "fenced only for cause" is expected to break
+    And the invariant "fenced only for cause" is expected to be violated
     When 8 seconds pass
     And the standby hangs for 3 seconds
-    Then the promise "fenced only for cause" is broken within 30 seconds
+    Then the invariant "fenced only for cause" is violated within 30 seconds
 
   @twin
   Scenario: The token was read again and is what was agreed, and the pause is borne
@@ -160,22 +160,22 @@ Feature: What somebody left behind, and figures that are too small
       """
       stack: {track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: -5}}}
       """
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     When the active node receives at most 16 kbit/s on the service network
-    Then the promise "liveness at the end" is broken within 40 seconds
+    Then the invariant "liveness at the end" is violated within 40 seconds
 
   # Found by chaos. A monitor's first result and its failure have one call id, and the scheduler orders them by the node's
   # clock (last-rc-change, in pe__is_newer_op of lib/pengine): "running", from the future, stays the later one.
   @known_bad
   Scenario: The clock was set back since the service started, and its failure is seen and not recovered
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     When the clock of the standby jumps forward by 300 seconds
     And "web" is moved to the standby
     And 5 seconds pass
     And the fault "clock-step" is healed
     And the process of "web" is killed
-    Then the promise "liveness at the end" is broken within 60 seconds
+    Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin
   Scenario: The clock was set back before the service started, and its failure is recovered

@@ -5,13 +5,13 @@ Feature: Memberships that do not settle
   @known_bad
   Scenario: Two links fail crosswise: Corosync forms one membership after the other
     Given the topology "web-iscsi-3" is up and "webservice" is answering
-    And the promise "membership settles" is expected to break
-    And the promise "liveness at the end" may break, too
-    And the promise "no service without quorum" may break, too
+    And the invariant "membership settles" is expected to be violated
+    And the invariant "liveness at the end" may also be violated
+    And the invariant "no service without quorum" may also be violated
     When the network "heartbeat-a" of the active node is cut
     Then nobody is fenced for 8 seconds
     When the network "heartbeat-b" of the standby is cut
-    Then the promise "membership settles" is broken within 60 seconds
+    Then the invariant "membership settles" is violated within 60 seconds
 
   @twin
   Scenario: The same link fails for two: the other one carries all

@@ -16,18 +16,18 @@ Feature: NFS exports that break their promises
             - {kind: vip, address: 192.168.98.244}
             - {kind: daemon, name: nginx}
       """
-    And the promise "single mount" is expected to break
-    And the promise "single writer" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
+    And the invariant "single mount" is expected to be violated
+    And the invariant "single writer" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
     When the heartbeat network of the active node is cut
-    Then the promise "single mount" is broken within 30 seconds
-    And the promise "single writer" is broken within 40 seconds
-    And the promise "fence before takeover" is broken within 30 seconds
-    And the promise "single VIP owner" is broken within 30 seconds
-    And the promise "one instance" is broken within 60 seconds
+    Then the invariant "single mount" is violated within 30 seconds
+    And the invariant "single writer" is violated within 40 seconds
+    And the invariant "fence before takeover" is violated within 30 seconds
+    And the invariant "single VIP owner" is violated within 30 seconds
+    And the invariant "one instance" is violated within 60 seconds
 
   @known_bad @storage
   Scenario: An asynchronous export loses acknowledged records with the server's power
@@ -42,7 +42,7 @@ Feature: NFS exports that break their promises
             - {kind: vip, address: 192.168.97.244}
             - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger", monitor: 0s}
       """
-    And the promise "no lost acknowledgement" is expected to break
+    And the invariant "no lost acknowledgement" is expected to be violated
     When 500 records have been acknowledged by "ledger" within 90 seconds
     And the power of the storage host is cut
     And the storage host is switched on
@@ -64,7 +64,7 @@ Feature: NFS exports that break their promises
             - {kind: export, sync: false}
             - {kind: vip, address: 192.168.72.244}
       """
-    And the promise "no lost acknowledgement" is expected to break
+    And the invariant "no lost acknowledgement" is expected to be violated
     When 500 records have been acknowledged by "nfs" within 90 seconds
     And the power of the active node is cut
     Then "nfs" relocates to the standby within 45 seconds

@@ -11,9 +11,9 @@ Feature: Daemons that somebody else starts too
           rc_local:
             - "(bash -c 'until echo >/dev/tcp/192.168.98.244/80; do sleep 1; done'; sleep 3; /usr/sbin/nginx -c /etc/nginx/fenceline-web.conf) >/dev/null 2>&1 &"
       """
-    And the promise "one instance" is expected to break
-    And the promise "fence before takeover" is expected to break
-    Then the promise "one instance" is broken within 40 seconds
+    And the invariant "one instance" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    Then the invariant "one instance" is violated within 40 seconds
 
   @twin
   Scenario: The standby has a daemon of its own
@@ -29,11 +29,11 @@ Feature: Daemons that somebody else starts too
   @known_bad
   Scenario: The workers of a web server that hangs outlive its stop
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "one instance" is expected to break
-    And the promise "fence before takeover" is expected to break
+    And the invariant "one instance" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
     When the process of "web" hangs
     And the active node is rebooted
-    Then the promise "one instance" is broken within 60 seconds
+    Then the invariant "one instance" is violated within 60 seconds
 
   @twin
   Scenario: The workers of a web server that is well end with its stop

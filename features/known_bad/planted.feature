@@ -14,7 +14,7 @@ Feature: Mistakes that clusters have
             - {kind: vip, address: 192.168.98.244}
             - {kind: daemon, name: nginx, monitor: 0s}
       """
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     When the process of "web" is killed
     Then "web" stops answering within 5 seconds
     And "web" does not answer for 15 seconds
@@ -25,10 +25,10 @@ Feature: Mistakes that clusters have
       """
       services: {web: {mistakes: [vip-first]}}
       """
-    And the promise "start order" is expected to break
+    And the invariant "start order" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
-    And the promise "start order" is broken within 30 seconds
+    And the invariant "start order" is violated within 30 seconds
 
   @known_bad
   Scenario: The colocation is missing: the service goes, its address stays
@@ -37,11 +37,11 @@ Feature: Mistakes that clusters have
       stack: {migration_threshold: 1}
       services: {web: {mistakes: [not-together], failover_budget: 10s}}
       """
-    And the promise "group together" is expected to break
-    And the promise "liveness at the end" is expected to break
+    And the invariant "group together" is expected to be violated
+    And the invariant "liveness at the end" is expected to be violated
     When the process of "web" is killed
     Then "web" stops answering within 5 seconds
-    And the promise "group together" is broken within 30 seconds
+    And the invariant "group together" is violated within 30 seconds
     And "web" does not answer for 12 seconds
 
   @known_bad
@@ -52,13 +52,13 @@ Feature: Mistakes that clusters have
       fencing: {action: "off"}
       services: {web: {mistakes: [not-sticky]}}
       """
-    And the promise "moved only for cause" is expected to break
+    And the invariant "moved only for cause" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
     When the active node is switched on
     Then the active node rejoins within 60 seconds
     And "web" relocates to the active node within 90 seconds
-    And the promise "moved only for cause" is broken within 90 seconds
+    And the invariant "moved only for cause" is violated within 90 seconds
 
   @known_bad
   Scenario: The stickiness is wrong: the service stays away from the node that it should go back to
@@ -66,7 +66,7 @@ Feature: Mistakes that clusters have
       """
       services: {web: {domain: {failback: true}, mistakes: [sticky]}}
       """
-    And the promise "failback" is expected to break
+    And the invariant "failback" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
 
@@ -89,13 +89,13 @@ Feature: Mistakes that clusters have
           rc_local:
             - "(bash -c 'until echo >/dev/tcp/192.168.98.244/80; do sleep 1; done'; sleep 12; ip addr add 192.168.98.244/24 dev eth1) >/dev/null 2>&1 &"
       """
-    And the promise "single VIP owner" is expected to break
-    And the promise "new owner announces itself" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "healthy cluster fences nobody" is expected to break
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "new owner announces itself" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "healthy cluster fences nobody" is expected to be violated
     And an outage of "web" is expected: some clients are led to the standby, where nothing listens
-    Then the promise "single VIP owner" is broken within 40 seconds
-    And the promise "new owner announces itself" is broken within 45 seconds
+    Then the invariant "single VIP owner" is violated within 40 seconds
+    And the invariant "new owner announces itself" is violated within 45 seconds
 
   @known_bad @storage
   Scenario: Both nodes mount the disk at boot
@@ -106,12 +106,12 @@ Feature: Mistakes that clusters have
           rc_local:
             - "(bash -c 'until echo >/dev/tcp/192.168.98.244/80; do sleep 1; done'; sleep 12; mount /dev/fenceline/www /srv/www) >/dev/null 2>&1 &"
       """
-    And the promise "single mount" is expected to break
-    And the promise "single writer" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "healthy cluster fences nobody" is expected to break
-    Then the promise "single mount" is broken within 40 seconds
-    And the promise "single writer" is broken within 50 seconds
+    And the invariant "single mount" is expected to be violated
+    And the invariant "single writer" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "healthy cluster fences nobody" is expected to be violated
+    Then the invariant "single mount" is violated within 40 seconds
+    And the invariant "single writer" is violated within 50 seconds
 
   @known_bad @quorum
   Scenario: The partition without quorum goes on, as its policy is "ignore"
@@ -120,14 +120,14 @@ Feature: Mistakes that clusters have
       stack: {quorum: {without_quorum: ignore}}
       fencing: {method: none}
       """
-    And the promise "single mount" is expected to break
-    And the promise "single writer" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
-    And the promise "fence before takeover" is expected to break
+    And the invariant "single mount" is expected to be violated
+    And the invariant "single writer" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
     And an outage of "webservice" is expected: its address is on two nodes
     When the heartbeat network of the active node is cut
-    Then the promise "single mount" is broken within 30 seconds
-    And the promise "single writer" is broken within 40 seconds
-    And the promise "single VIP owner" is broken within 40 seconds
-    And the promise "one instance" is broken within 60 seconds
+    Then the invariant "single mount" is violated within 30 seconds
+    And the invariant "single writer" is violated within 40 seconds
+    And the invariant "single VIP owner" is violated within 40 seconds
+    And the invariant "one instance" is violated within 60 seconds

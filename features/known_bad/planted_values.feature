@@ -8,11 +8,11 @@ Feature: Wrong values that are planted
       fencing: {bmc_supply: node}
       mistakes: [bmc-on-node-supply]
       """
-    And the promise "liveness at the end" is expected to break
-    And the promise "lost member is fenced" may break, too
+    And the invariant "liveness at the end" is expected to be violated
+    And the invariant "lost member is fenced" may also be violated
     When the power of the active node is cut
     Then "web" stops answering within 5 seconds
-    And the promise "liveness at the end" is broken within 60 seconds
+    And the invariant "liveness at the end" is violated within 60 seconds
 
   # keepalived takes nopreempt for void where a director begins as MASTER
   @known_bad
@@ -23,11 +23,11 @@ Feature: Wrong values that are planted
       services: {web: {domain: {failback: false}}}
       mistakes: [two-masters, master-without-preemption]
       """
-    And the promise "moved only for cause" is expected to break
+    And the invariant "moved only for cause" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 10 seconds
     When the active node is switched on
-    Then the promise "moved only for cause" is broken within 60 seconds
+    Then the invariant "moved only for cause" is violated within 60 seconds
 
   # of two nodes the one that is left has no quorum until the device has decided
   @known_bad @fencing @quorum
@@ -38,10 +38,10 @@ Feature: Wrong values that are planted
       fencing: {method: sbd, sbd: {watchdog_timeout: 5s}}
       mistakes: [watchdog-below-quorum-device]
       """
-    And the promise "fenced only for cause" is expected to break
+    And the invariant "fenced only for cause" is expected to be violated
     And an outage of "web" is expected: nobody is left to serve
     When the power of the active node is cut
-    Then the promise "fenced only for cause" is broken within 40 seconds
+    Then the invariant "fenced only for cause" is violated within 40 seconds
 
   @twin @fencing @quorum
   Scenario: The watchdog waits for the quorum device

@@ -14,9 +14,9 @@ Feature: A probe fails on a node that joins
               [ ! -e /root/booted ] || sed -i '1a [ "$1" = monitor ] && mkdir /run/probed 2>/dev/null && exit 1'
               /usr/lib/ocf/resource.d/heartbeat/nginx; touch /root/booted
       """
-    And the promise "moved only for cause" is expected to break
+    And the invariant "moved only for cause" is expected to be violated
     When the standby is rebooted
-    Then the promise "moved only for cause" is broken within 90 seconds
+    Then the invariant "moved only for cause" is violated within 90 seconds
 
   @twin
   Scenario: The probe fails on the standby, and by stop_unexpected the service is stopped there alone

@@ -8,11 +8,11 @@ Feature: Nights that end well for the wrong reason
       """
       stack: {quorum: {wait_for_all: false}}
       """
-    And the promise "one fault, one fencing" is expected to break
+    And the invariant "one fault, one fencing" is expected to be violated
     And an outage of "web" is expected: the two shoot each other in turn
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
-    And the promise "one fault, one fencing" is broken within 180 seconds
+    And the invariant "one fault, one fencing" is violated within 180 seconds
 
   @twin @fencing
   Scenario: With wait_for_all the one that was shot waits while the cable stays cut
@@ -28,9 +28,9 @@ Feature: Nights that end well for the wrong reason
       """
       survivor: serving
       """
-    And the promise "serving side survives" is expected to break
+    And the invariant "serving side survives" is expected to be violated
     When the heartbeat network of the active node is cut
-    Then the promise "serving side survives" is broken within 60 seconds
+    Then the invariant "serving side survives" is violated within 60 seconds
 
   @twin @fencing
   Scenario: The fencing delay protects the node that serves
@@ -55,10 +55,10 @@ Feature: Nights that end well for the wrong reason
               crm_resource --ban -r web -N rs-02) >/dev/null 2>&1 &
       services: {web: {failover_budget: 180s}}
       """
-    And the promise "standby takes over" is expected to break
+    And the invariant "standby takes over" is expected to be violated
     Then nobody is fenced for 5 seconds
     When the power of the active node is cut
-    Then the promise "standby takes over" is broken within 180 seconds
+    Then the invariant "standby takes over" is violated within 180 seconds
 
   @twin @fencing
   Scenario: A ban was taken away again, and the standby takes over
@@ -88,10 +88,10 @@ Feature: Nights that end well for the wrong reason
               cat /dev/zero > /var/log/rest || sync) >/dev/null 2>&1 &
       services: {web: {failover_budget: 180s}}
       """
-    And the promise "standby takes over" is expected to break
+    And the invariant "standby takes over" is expected to be violated
     Then nobody is fenced for 5 seconds
     When the power of the active node is cut
-    Then the promise "standby takes over" is broken within 180 seconds
+    Then the invariant "standby takes over" is violated within 180 seconds
 
   @twin @fencing
   Scenario: The log disk of the standby was full, and somebody has looked after it
@@ -111,12 +111,12 @@ Feature: Nights that end well for the wrong reason
   @known_bad
   Scenario: A master that was frozen wakes up and takes the address back over nopreempt
     Given the topology "lvs-keepalived" is up and "web" is answering
-    And the promise "moved only for cause" is expected to break
+    And the invariant "moved only for cause" is expected to be violated
     When the active node hangs
     Then "web" relocates to the standby within 5 seconds
     When 5 seconds pass
     And the active node wakes up
-    Then the promise "moved only for cause" is broken within 20 seconds
+    Then the invariant "moved only for cause" is violated within 20 seconds
 
   @twin
   Scenario: A master that was frozen wakes up and takes the address back, as its domain says, and a router hears of it
@@ -136,7 +136,7 @@ Feature: Nights that end well for the wrong reason
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
     When the active node is switched on
-    Then the cluster is whole again within 30 seconds
+    Then the cluster has recovered within 30 seconds
     And "web" stays on the standby for 5 seconds
 
   @known_bad
@@ -147,9 +147,9 @@ Feature: Nights that end well for the wrong reason
         track_scripts:
           load: {script: "/usr/bin/bash -c '[ $(hostname) = lb2 ] || [ $(( $(date +%s) / 8 % 2 )) = 0 ]'", weight: -150}
       """
-    And the promise "moved only for cause" is expected to break
-    And the promise "healthy cluster fences nobody" is expected to break
-    Then the promise "moved only for cause" is broken within 40 seconds
+    And the invariant "moved only for cause" is expected to be violated
+    And the invariant "healthy cluster fences nobody" is expected to be violated
+    Then the invariant "moved only for cause" is violated within 40 seconds
 
   @twin
   Scenario: A check that fails now and then is borne
@@ -167,13 +167,13 @@ Feature: Nights that end well for the wrong reason
       """
       fencing: {action: "off"}
       """
-    And the promise "moved only for cause" is expected to break
+    And the invariant "moved only for cause" is expected to be violated
     When "web" is moved to the standby
     Then "web" relocates to the standby within 30 seconds
     When the power of the standby is cut
     Then "web" relocates to the active node within 45 seconds
     When the standby is switched on
-    Then the promise "moved only for cause" is broken within 90 seconds
+    Then the invariant "moved only for cause" is violated within 90 seconds
 
   @twin
   Scenario: A move that was cleared leaves the service where a failover brought it
@@ -200,9 +200,9 @@ Feature: Nights that end well for the wrong reason
           rc_local:
             - "(until crm_attribute -Gqn cluster-recheck-interval | grep -qx 73s; do sleep 2; done; sleep 5; stonith_admin --reboot rs-01) >/dev/null 2>&1 &"
       """
-    And the promise "fenced only for cause" is expected to break
+    And the invariant "fenced only for cause" is expected to be violated
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
-    Then the promise "fenced only for cause" is broken within 60 seconds
+    Then the invariant "fenced only for cause" is violated within 60 seconds
 
   @twin @fencing
   Scenario: Somebody's script asks for the fencing history of a node that nothing is wrong with
@@ -221,16 +221,16 @@ Feature: Nights that end well for the wrong reason
       fencing: {delay: {rs-02: 60s}, timeout: 150s}
       services: {web: {failover_budget: 300s}}
       """
-    And the promise "one fault, one fencing" is expected to break
+    And the invariant "one fault, one fencing" is expected to be violated
     And an outage of "web" is expected: who was shot is told so once it is back, and shot again
     # the last answer must come when it is a member again, and fence_ipmilan waits for no longer. On a host under load it
     # has not joined by then: told that it was fenced, Pacemaker stops there and stays so (fence-reaction), and nobody
     # shoots it again. That is red, and the host's doing: run it again on an idle one
     And the fencing device of the active node is 14 seconds slow
-    And 500 ms after the active node is about to be fenced: the networks of the active node are mended
+    And 500 ms after the active node is about to be fenced: the networks of the active node are restored
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 70 seconds
-    And the promise "one fault, one fencing" is broken within 240 seconds
+    And the invariant "one fault, one fencing" is violated within 240 seconds
 
   @twin @fencing
   Scenario: The node that is being shot is back before its device has done it, which is quick
@@ -238,7 +238,7 @@ Feature: Nights that end well for the wrong reason
       """
       fencing: {delay: {rs-02: 40s}}
       """
-    And 5000 ms after the active node is about to be fenced: the networks of the active node are mended
+    And 5000 ms after the active node is about to be fenced: the networks of the active node are restored
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 45 seconds
     And "web" relocates to the standby within 45 seconds

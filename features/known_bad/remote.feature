@@ -8,9 +8,9 @@ Feature: A connection that can't move
       """
       nodes: {node2: {rc_local: ["iptables -A OUTPUT -p tcp --dport 3121 -j DROP"]}}
       """
-    And the promise "fenced only for cause" is expected to break
+    And the invariant "fenced only for cause" is expected to be violated
     When the member with the connection to node remote1 goes into standby
-    Then the promise "fenced only for cause" is broken within 300 seconds
+    Then the invariant "fenced only for cause" is violated within 300 seconds
 
   @twin @fencing
   Scenario: The firewall lets the other member through, and the connection moves

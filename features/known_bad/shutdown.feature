@@ -5,10 +5,10 @@ Feature: A shutdown that does not wait for Pacemaker
   @known_bad @storage @fencing
   Scenario: systemd unmounts the cluster file system under the containers that run from it
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
-    And the promise "placement" is expected to break
-    And the promise "fenced only for cause" may break, too
+    And the invariant "placement" is expected to be violated
+    And the invariant "fenced only for cause" may also be violated
     When the active node is rebooted
-    Then the promise "placement" is broken within 30 seconds
+    Then the invariant "placement" is violated within 30 seconds
 
   @twin @storage
   Scenario: Pacemaker is stopped before the network file systems, and unmounts its own

@@ -18,9 +18,9 @@ Feature: Clusters that can't tell their state
               done) >/dev/null 2>&1 &
         rs-02: *small
       """
-    And the promise "cluster answers" is expected to break
+    And the invariant "cluster answers" is expected to be violated
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
-    Then the promise "cluster answers" is broken within 60 seconds
+    Then the invariant "cluster answers" is violated within 60 seconds
 
   @twin
   Scenario: There was no room left in /dev/shm for a moment
@@ -39,4 +39,4 @@ Feature: Clusters that can't tell their state
     When the property "cluster-recheck-interval" of the cluster is changed to "73s"
     Then nobody is fenced for 15 seconds
     And "web" stays on the active node for 1 second
-    And the cluster is whole again within 60 seconds
+    And the cluster has recovered within 60 seconds

@@ -4,26 +4,26 @@ Feature: A stranger has the address
   @known_bad
   Scenario: A stranger answers for the VIP
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "single VIP owner" is expected to break
+    And the invariant "single VIP owner" is expected to be violated
     And an outage of "web" is expected: clients may reach the stranger
-    When a stranger answers for the VIP of "web"
-    Then the promise "single VIP owner" is broken within 5 seconds
+    When a foreign host answers for the VIP of "web"
+    Then the invariant "single VIP owner" is violated within 5 seconds
     When all faults are healed
     Then "web" answers within 30 seconds
 
   @known_bad @fencing
   Scenario: Fencing switched off at run time
     Given the topology "web-iscsi" is up and "web" is answering
-    And the promise "single mount" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
-    And the promise "single writer" is expected to break
+    And the invariant "single mount" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
+    And the invariant "single writer" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
     When fencing is switched off in the cluster's configuration
     And the heartbeat network of the active node is cut
-    Then the promise "single mount" is broken within 30 seconds
-    And the promise "fence before takeover" is broken within 30 seconds
-    And the promise "single VIP owner" is broken within 30 seconds
-    And the promise "single writer" is broken within 30 seconds
-    And the promise "one instance" is broken within 60 seconds
+    Then the invariant "single mount" is violated within 30 seconds
+    And the invariant "fence before takeover" is violated within 30 seconds
+    And the invariant "single VIP owner" is violated within 30 seconds
+    And the invariant "single writer" is violated within 30 seconds
+    And the invariant "one instance" is violated within 60 seconds

@@ -7,18 +7,18 @@ Feature: Fencing switched off
       """
       fencing: {method: none}
       """
-    And the promise "single mount" is expected to break
-    And the promise "single writer" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
+    And the invariant "single mount" is expected to be violated
+    And the invariant "single writer" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
     When the heartbeat network of the active node is cut
-    Then the promise "single mount" is broken within 30 seconds
-    And the promise "single writer" is broken within 40 seconds
-    And the promise "fence before takeover" is broken within 30 seconds
-    And the promise "single VIP owner" is broken within 30 seconds
-    And the promise "one instance" is broken within 60 seconds
+    Then the invariant "single mount" is violated within 30 seconds
+    And the invariant "single writer" is violated within 40 seconds
+    And the invariant "fence before takeover" is violated within 30 seconds
+    And the invariant "single VIP owner" is violated within 30 seconds
+    And the invariant "one instance" is violated within 60 seconds
 
   @known_bad
   Scenario: A stop that fails, and nobody who could be fenced for it
@@ -26,12 +26,12 @@ Feature: Fencing switched off
       """
       fencing: {method: none}
       """
-    And the promise "liveness at the end" is expected to break
+    And the invariant "liveness at the end" is expected to be violated
     And the stop of "web" fails on the active node
     When "web" is moved to the standby
     And the process of "web" is killed
     Then "web" stops answering within 10 seconds
-    And the promise "liveness at the end" is broken within 60 seconds
+    And the invariant "liveness at the end" is violated within 60 seconds
     When all faults are healed
     Then "web" answers within 90 seconds
 
@@ -42,13 +42,13 @@ Feature: Fencing switched off
       fencing: {method: none}
       stack: {dlm: {fencing: false}}
       """
-    And the promise "fence before takeover" is expected to break
-    And the promise "single VIP owner" is expected to break
-    And the promise "one instance" is expected to break
-    And the promise "no lost acknowledgement" may break, too
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "one instance" is expected to be violated
+    And the invariant "no lost acknowledgement" may also be violated
     And an outage of "guest-1" is expected: its address is on two machines
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the heartbeat network of the active node is cut
-    Then the promise "single VIP owner" is broken within 60 seconds
-    And the promise "one instance" is broken within 60 seconds
-    And the promise "fence before takeover" is broken within 30 seconds
+    Then the invariant "single VIP owner" is violated within 60 seconds
+    And the invariant "one instance" is violated within 60 seconds
+    And the invariant "fence before takeover" is violated within 30 seconds

@@ -4,15 +4,15 @@ Feature: Mistakes in keepalived.conf
   @known_bad
   Scenario: The switch port of a director that boots forwards only after some seconds
     Given the topology "lvs-keepalived" is up and "web" is answering
-    And the promise "single VIP owner" is expected to break
-    And the promise "fence before takeover" is expected to break
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
     When the active node and the standby don't hear each other any more on the heartbeat network
     And the active node is switched on
-    Then the promise "single VIP owner" is broken within 40 seconds
-    And the promise "fence before takeover" is broken within 40 seconds
+    Then the invariant "single VIP owner" is violated within 40 seconds
+    And the invariant "fence before takeover" is violated within 40 seconds
 
   @known_bad
   Scenario: Another router id on one of the two
@@ -20,12 +20,12 @@ Feature: Mistakes in keepalived.conf
       """
       nodes: {lb2: {rc_local: ["(sleep 20; sed -i 's/virtual_router_id .*/virtual_router_id 99/' /etc/keepalived/keepalived.conf; systemctl restart keepalived) >/dev/null 2>&1 &"]}}
       """
-    And the promise "single VIP owner" is expected to break
-    And the promise "fence before takeover" is expected to break
-    And the promise "healthy cluster fences nobody" is expected to break
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
+    And the invariant "healthy cluster fences nobody" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
-    Then the promise "single VIP owner" is broken within 60 seconds
-    And the promise "fence before takeover" is broken within 60 seconds
+    Then the invariant "single VIP owner" is violated within 60 seconds
+    And the invariant "fence before takeover" is violated within 60 seconds
 
   @known_bad
   Scenario: nopreempt is missing: the address goes back to the node that returned
@@ -35,12 +35,12 @@ Feature: Mistakes in keepalived.conf
         lb1: {rc_local: ["(sed -i /nopreempt/d /etc/keepalived/keepalived.conf; systemctl restart keepalived) >/dev/null 2>&1 &"]}
         lb2: {rc_local: ["(sed -i /nopreempt/d /etc/keepalived/keepalived.conf; systemctl restart keepalived) >/dev/null 2>&1 &"]}
       """
-    And the promise "moved only for cause" is expected to break
+    And the invariant "moved only for cause" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
     When the active node is switched on
     Then "web" relocates to the active node within 60 seconds
-    And the promise "moved only for cause" is broken within 60 seconds
+    And the invariant "moved only for cause" is violated within 60 seconds
 
   @twin
   Scenario: A check that fails gives the address up
@@ -64,12 +64,12 @@ Feature: Mistakes in keepalived.conf
   @known_bad
   Scenario: A backup job takes the master's CPU for longer than three adverts, and the other one takes the address too
     Given the topology "lvs-keepalived" is up and "web" is answering
-    And the promise "single VIP owner" is expected to break
-    And the promise "fence before takeover" is expected to break
+    And the invariant "single VIP owner" is expected to be violated
+    And the invariant "fence before takeover" is expected to be violated
     And an outage of "web" is expected: its address is on two nodes
     When the CPU of the active node is overloaded for 5 seconds
-    Then the promise "single VIP owner" is broken within 10 seconds
-    And the promise "fence before takeover" is broken within 10 seconds
+    Then the invariant "single VIP owner" is violated within 10 seconds
+    And the invariant "fence before takeover" is violated within 10 seconds
 
   @twin
   Scenario: A backup job takes the master's CPU for less than three adverts

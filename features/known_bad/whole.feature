@@ -11,7 +11,7 @@ Feature: Clusters that are not whole again
       nodes: {rs-01: {rc_local: ["[ ! -e /var/lib/again ] || systemctl stop pacemaker corosync",
                                  "touch /var/lib/again; sync"]}}
       """
-    And the promise "whole again" is expected to break
+    And the invariant "whole again" is expected to be violated
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
 
@@ -34,10 +34,10 @@ Feature: Clusters that are not whole again
       form_deadline: 30s
       fencing: {sbd: {delay_start: 0s}}
       """
-    And the promise "whole again" is expected to break
+    And the invariant "whole again" is expected to be violated
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds
-    When the networks of the active node are mended
+    When the networks of the active node are restored
     Then "web" relocates to the standby within 40 seconds
 
   @twin @fencing
@@ -45,5 +45,5 @@ Feature: Clusters that are not whole again
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds
-    When the networks of the active node are mended
+    When the networks of the active node are restored
     Then "web" relocates to the standby within 40 seconds

@@ -4,7 +4,7 @@ Feature: An array whose write cache loses what it acknowledged
   @known_bad @storage
   Scenario: Synced records are lost with the power of the storage host
     Given the topology "ledger-iscsi" is up and "ledger" is answering
-    And the promise "no lost acknowledgement" is expected to break
+    And the invariant "no lost acknowledgement" is expected to be violated
     And an outage of "ledger" is expected: the whole room is without power
     And the disk behind the LUN "data" has a write cache that lies
     When 50 records have been acknowledged by "ledger" within 30 seconds

@@ -22,7 +22,7 @@ Feature: A file system that all nodes mount
     Then "farm" is written through the first node again within 40 seconds
     And the cluster file system froze until the lost node was fenced
     When all faults are healed
-    Then the cluster is whole again within 120 seconds
+    Then the cluster has recovered within 120 seconds
     And every node reads the same of "farm"
     And no acknowledged record of "farm" is lost
 
@@ -40,7 +40,7 @@ Feature: A file system that all nodes mount
     And "farm" is written through the first node again within 40 seconds
     And the cluster file system froze until the lost node was fenced
     When all faults are healed
-    Then the cluster is whole again within 120 seconds
+    Then the cluster has recovered within 120 seconds
     And every node reads the same of "farm"
     And no acknowledged record of "farm" is lost
 
@@ -58,7 +58,7 @@ Feature: A file system that all nodes mount
     And "farm" is written through the first node again within 40 seconds
     And the cluster file system froze until the lost node was fenced
     When all faults are healed
-    Then the cluster is whole again within 120 seconds
+    Then the cluster has recovered within 120 seconds
     And every node reads the same of "farm"
 
   @storage @fencing
@@ -123,7 +123,7 @@ Feature: A file system that all nodes mount
     Then "farm" is written through the first node again within 40 seconds
     And the cluster file system froze until the lost node was fenced
     When all faults are healed
-    Then the cluster is whole again within 120 seconds
+    Then the cluster has recovered within 120 seconds
     And every node reads the same of "farm"
 
   @storage
@@ -139,7 +139,7 @@ Feature: A file system that all nodes mount
     Then the second node stops "farm" within 60 seconds
     When 5 seconds pass
     And all faults are healed
-    Then the cluster is whole again within 60 seconds
+    Then the cluster has recovered within 60 seconds
     And 20 more records are acknowledged by "farm" within 60 seconds
     And every node reads the same of "farm"
 

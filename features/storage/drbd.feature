@@ -13,7 +13,7 @@ Feature: A replicated disk
     And no acknowledged record of "ledger" is lost
     And the shared disk never had two writers
     When all faults are healed
-    And the cluster is whole again within 90 seconds
+    And the cluster has recovered within 90 seconds
     Then both replicas of "r0" are the same within 60 seconds
     And no replica had a history of its own
 
@@ -43,7 +43,7 @@ Feature: A replicated disk
     And the power of the active node is cut
     Then "ledger" relocates to the standby within 45 seconds
     And 20 more records are acknowledged by "ledger" within 30 seconds
-    And at most 40 acknowledged records of "ledger" are lost, as its protocol may
+    And at most 40 acknowledged records of "ledger" are lost, as its protocol allows
 
   @storage
   Scenario: The replication link is cut while records are written
@@ -52,7 +52,7 @@ Feature: A replicated disk
     And the replication link of "r0" is cut
     Then 50 more records are acknowledged by "ledger" within 30 seconds
     When the replica is 5 blocks behind within 30 seconds
-    And the replication link of "r0" is mended
+    And the replication link of "r0" is restored
     Then both replicas of "r0" are the same within 60 seconds
     And nobody is fenced
     When "ledger" is moved to the standby
@@ -105,11 +105,11 @@ Feature: A replicated disk
   @storage @known_bad
   Scenario: A split brain is told, and repaired by hand
     Given the topology "ledger-drbd" is up and "ledger" is answering
-    And the promise "single writer" is expected to break
-    And the promise "no split brain" is expected to break
+    And the invariant "single writer" is expected to be violated
+    And the invariant "no split brain" is expected to be violated
     When 20 records have been acknowledged by "ledger" within 30 seconds
     And a split brain of "r0" is forced on the standby
-    Then DRBD tells of a split brain of "r0" within 30 seconds
+    Then DRBD reports a split brain of "r0" within 30 seconds
     And 20 more records are acknowledged by "ledger" within 30 seconds
     When the split brain of "r0" is repaired, and what the standby wrote is thrown away
     Then both replicas of "r0" are the same within 60 seconds

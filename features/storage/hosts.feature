@@ -13,7 +13,7 @@ Feature: Hosts and what runs on them
     And no acknowledged record of "guest-2" is lost
     And nothing was taken over before the fencing
     When all faults are healed
-    Then the cluster is whole again within 120 seconds
+    Then the cluster has recovered within 120 seconds
 
   @storage @fencing
   Scenario: The heartbeat between the hosts is cut

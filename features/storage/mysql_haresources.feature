@@ -56,9 +56,9 @@ Feature: A MySQL pair on heartbeat and DRBD
     And the file system was never mounted on two nodes
     And the VIP never had two owners
     And no acknowledged record of "mysql" is lost
-    When the networks of the active node are mended
+    When the networks of the active node are restored
     Then "mysql" stops answering within 30 seconds
-    And the cluster is whole again within 90 seconds
+    And the cluster has recovered within 90 seconds
     And 20 more records are acknowledged by "mysql" within 30 seconds
     And no acknowledged record of "mysql" is lost
 

@@ -19,7 +19,7 @@ Feature: The NFS server
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     When the NFS server hangs
     Then "web" stops answering within 60 seconds
-    When the NFS server goes on
+    When the NFS server resumes
     Then "web" answers within 30 seconds
     And the file system was never mounted on two nodes
 
@@ -72,7 +72,7 @@ Feature: The NFS server
             - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
       """
     When 50 records have been acknowledged by "ledger" within 30 seconds
-    And the NFS server is away for 3 seconds
+    And the NFS server is down for 3 seconds
     Then 20 more records are acknowledged by "ledger" within 40 seconds
     And no acknowledged record of "ledger" is lost
     And nobody is fenced

@@ -15,7 +15,7 @@ from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
 from fenceline.scenario.roles import assign_roles
-from fenceline.steps.reference import load_steps
+from fenceline.reference.steps import load_steps
 from fenceline.steps.scheduling import step_for
 
 TOPOLOGIES = ("web-iscsi", "web-iscsi-3", "ledger-drbd", "lvs-keepalived", "web-nfs-heartbeat", "gfs2-iscsi",
@@ -92,12 +92,12 @@ Feature: Found by chaos on web-iscsi
     And 2.5 seconds pass
     And the standby hangs for 5 seconds
     And 7.5 seconds pass
-    And the networks of the active node are mended
+    And the networks of the active node are restored
     And 8 seconds pass
     And the active node is reset
     And 3 seconds pass
     And the active node is switched on
-    And all that was to come has come within 60 seconds
+    And all scheduled steps have run within 60 seconds
     Then the file system was never mounted on two nodes
 '''
 
@@ -111,7 +111,7 @@ def test_every_line_of_a_feature_is_a_step(web):
             if word in ("When", "And"):
                 step_for(None, sentence)
             if word == "Then":
-                assert sentence == "the cluster is whole again within 300 seconds"
+                assert sentence == "the cluster has recovered within 300 seconds"
 
 
 def test_where_nobody_is_at_home_nodes_are_said_by_name():

@@ -43,7 +43,7 @@ def tickle():
 
         name: ClassVar[str] = "tickle"
 
-        def costs(self, topology: Any) -> Impact:
+        def impact(self, topology: Any) -> Impact:
             return Impact()
 
         def inject(self, cluster: Any) -> None:
@@ -105,7 +105,7 @@ def test_a_long_healing_is_waited_for_where_its_fault_says_so(stage, tickle, mon
     """Seen: BROKEN, as a replica was still being filled after four minutes."""
     monkeypatch.setattr(FAULTS["tickle"], "heal", lambda self, cluster: cluster.clock.sleep(300))
     if is_said:
-        monkeypatch.setattr(FAULTS["tickle"], "heals_within", lambda self, cluster: 300.0, raising=False)
+        monkeypatch.setattr(FAULTS["tickle"], "heal_timeout_s", lambda self, cluster: 300.0, raising=False)
     with contextlib.nullcontext() if is_said else pytest.raises(ClusterError, match="did not end"):
         ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1})).run()
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.clock import HOST_CLOCK
-from fenceline.faults import partition, traffic
+from fenceline.faults.network import partition, traffic
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
@@ -19,13 +19,13 @@ class _Faults:
     """Nobody else's; and to be referred to weakly."""
 
     @staticmethod
-    def stored_data(fault, claim):
+    def is_claimed_by_other(fault, claim):
         return False
 
 
 #: For how long (s) is looked here: guests that talk 200 times a second soon have said enough.
-WINDOWS = ((partition, "_WINDOW", 0.15), (partition, "_ASKING", 0.3), (traffic, "_FLOOD", 0.3),
-           (traffic, "_ARP_WITHIN", 0.2))
+WINDOWS = ((partition, "_COUNT_WINDOW_S", 0.15), (partition, "_PROVOKED_WINDOW_S", 0.3), (traffic, "_MAX_FLOOD_S", 0.3),
+           (traffic, "_ARP_TIMEOUT_S", 0.2))
 
 
 class PacedLog(EventLog):

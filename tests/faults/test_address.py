@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault; from fenceline.faults import vip as address
-from fenceline.faults.vip import FOREIGN_MAC
+from fenceline.faults.network.vip import FOREIGN_MAC
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.wire import WireObserver
 from tests.clocks import now_ns

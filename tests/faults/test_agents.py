@@ -34,7 +34,7 @@ def test_an_agent_is_another_until_it_is_healed(cluster, name, parameters, seen)
     assert "mount --bind /run/fenceline-agent-web/program /usr/lib/ocf/resource.d/heartbeat/nginx" in str(
         cluster.sessions[NODE].commands[0])
     with pytest.raises(FaultError, match="still not its own"):
-        active.fault._on_kernel_exit(cluster)
+        active.fault._confirm_undone(cluster)
     probe(cluster, 3, 0.05)
     with ticking(cluster):
         cluster.faults.heal(active)
@@ -117,7 +117,7 @@ def test_services_without_an_agent(cluster, topology, service):
 
 def test_what_agents_cost(web):
     def cost(name, **parameters):
-        return make_fault(name, node=NODE, service="web", **parameters).costs(web)
+        return make_fault(name, node=NODE, service="web", **parameters).impact(web)
     fenced = {"victims": frozenset({NODE}), "disturbed": frozenset({"web"})}
     assert cost("agent-fails") == Impact(**fenced)
     unable = frozenset({("web", NODE)})
@@ -234,7 +234,7 @@ def test_a_component_that_there_is_not(cluster, topology, component, words):
 
 def test_what_a_component_costs(web):
     def cost(component, how):
-        return make_fault("component-stop", node=NODE, component=component, how=how).costs(web)
+        return make_fault("component-stop", node=NODE, component=component, how=how).impact(web)
     # who is lost after that is known to be down, and is not fenced
     assert cost("pacemaker", "stop") == Impact(unfit=frozenset({NODE}), said_off=frozenset({NODE}))
     assert cost("pacemaker", "kill") == cost("corosync", "stop") == Impact(lost=frozenset({NODE}))
@@ -267,6 +267,6 @@ def test_what_is_left_alone_must_be_there(cluster):
 
 def test_what_maintenance_costs(web):
     def cost(**parameters):
-        return make_fault("node-maintenance", node=NODE, **parameters).costs(web)
+        return make_fault("node-maintenance", node=NODE, **parameters).impact(web)
     assert cost() == cost(services="web") == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
     assert cost(services=()) == Impact(unfit=frozenset({NODE}))

@@ -21,7 +21,7 @@ from fenceline.model.load import load_with_overrides
 class Trouble:
     """Goes wrong where ``bad`` says, and writes down what it saw."""
 
-    bad_sectors: Annotated[str, Text("which part goes wrong")] = ""
+    bad: Annotated[str, Text("which part goes wrong")] = ""
     name: ClassVar[str] = "trouble"
     seen: ClassVar[list] = []
 
@@ -29,12 +29,12 @@ class Trouble:
     def targets(self):
         return ("rs-01",)
 
-    def costs(self, topology):
+    def impact(self, topology):
         return Impact(disturbed=frozenset({"web"}))
 
     def _at(self, word, cluster):
         self.seen.append((word, [entry.undo["name"] for entry in open_entries(cluster.journal.path)]))
-        if self.bad_sectors == word:
+        if self.bad == word:
             raise ClusterError(f"{word} went wrong")
 
     def inject(self, cluster):
@@ -67,7 +67,7 @@ def kinds(cluster):
 
 def test_a_fault_from_its_begin_to_its_end(cluster):
     active = cluster.faults.inject(Trouble())
-    assert cluster.faults.active == [active] == cluster.faults.in_force("trouble")
+    assert cluster.faults.active == [active] == cluster.faults.active_by_name("trouble")
     assert active.evidence == {"since": active.begun_ns}
     cluster.faults.heal(active)
     assert kinds(cluster) == ["begin", "injected", "confirmed", "healed"]
@@ -158,7 +158,7 @@ def test_what_an_older_fault_kept_from_being_healed_is_healed_after_it(cluster, 
     older, _ = (cluster.faults.inject(Trouble(word)) for word in ("", "held up"))
 
     def heal(self, cluster):
-        if self.bad_sectors and not older.healed:
+        if self.bad and not older.healed:
             raise ClusterError("too slow to join")
     monkeypatch.setattr(Trouble, "heal", heal)
     assert cluster.faults.heal_all() == [] and cluster.faults.active == []
@@ -247,16 +247,16 @@ def test_every_fault_has_a_name_a_description_and_its_four_parts():
 @pytest.mark.parametrize(("changes", "wanted"), [
     ({"name": None}, "Half: a fault has a name"),
     ({"__doc__": None}, "the fault 'half' has no docstring"),
-    ({"costs": None}, "does not say what it costs"),
+    ({"impact": None}, "does not say what it costs"),
     ({"heal": None, "confirm": None}, "the fault 'half' has no confirm, no heal$"),
-    ({"says": "it is half"}, "says is a tuple"),
-    ({"heal_says": StepText("it is whole")}, "heal_says is a tuple")])
+    ({"inject_steps": "it is half"}, "says is a tuple"),
+    ({"heal_steps": StepText("it is whole")}, "heal_steps is a tuple")])
 def test_half_a_fault_is_none(changes, wanted):
-    whole = {"name": "half", "__doc__": "It.", **dict.fromkeys(("costs", "inject", "confirm", "heal", "confirm_healed"),
+    whole = {"name": "half", "__doc__": "It.", **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"),
                                                                lambda self, *given: None)}
     made = type("Half", (OnNode,), {key: value for key, value in (whole | changes).items() if value is not None})
     with pytest.raises(TypeError, match=wanted):
         fault(dataclass(frozen=True)(made))
     with pytest.raises(TypeError, match="is no dataclass: write @dataclass"):
         fault(type("Half", (OnNode,), whole))
-    assert "half" not in FAULTS and not hasattr(OnCluster, "costs")
+    assert "half" not in FAULTS and not hasattr(OnCluster, "impact")

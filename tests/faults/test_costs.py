@@ -17,16 +17,17 @@ from fenceline.judge.timeline.fault_records import serves_clients
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
-from fenceline.steps.fault_costs import RoleMap, lines, fault_from_sample, page, samples, shipped, topologies
+from fenceline.faults.samples import RoleMap, fault_from_sample, samples
+from fenceline.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
 
-TABLE = Path(__file__).with_name("excuses.txt")
-CASTS = {name: RoleMap(topology) for name, topology in topologies().items()}
+TABLE = Path(__file__).with_name("impacts.txt")
+CASTS = {name: RoleMap(topology) for name, topology in shipped_topologies().items()}
 SECOND = 10**9
 
 
 @functools.cache
 def table() -> tuple[str, ...]:
-    return tuple(lines())
+    return tuple(table_lines())
 
 
 @functools.cache
@@ -36,7 +37,7 @@ def cases(*, owed: bool | None = None) -> tuple:
     if owed is not None:
         return tuple((cast, fault, title) for cast, fault, title in cases()
                      if (exemption_reason(cast.topology, cast.service, fault.impact(cast.topology)) is None) is owed)
-    return tuple((cast, fault, f"{where}: {name} {sample}") for name in shipped() for sample in samples(FAULTS[name])
+    return tuple((cast, fault, f"{where}: {name} {sample}") for name in shipped_faults() for sample in samples(FAULTS[name])
                  for where, cast in CASTS.items() if (fault := fault_from_sample(cast, name, sample)) is not None)
 
 
@@ -69,18 +70,18 @@ def liveness(cast: RoleMap, events: list[Event]):
 
 def test_the_table_is_as_it_was_read():
     assert list(table()) == TABLE.read_text().splitlines(), (
-        "read what changed, and take it: python -m fenceline.steps.fault_costs > tests/faults/excuses.txt")
+        "read what changed, and take it: python -m fenceline.reference.impacts table > tests/faults/impacts.txt")
 
 
 def test_the_page_is_up_to_date():
-    page_of_it = Path(__file__).parents[2] / "docs" / "excuses.md"
+    page_of_it = Path(__file__).parents[2] / "docs" / "reference" / "impacts.md"
     assert page_of_it.read_text() == page(table()), (
-        "again: python -m fenceline.steps.fault_costs page > docs/excuses.md")
+        "again: python -m fenceline.reference.impacts > docs/reference/impacts.md")
 
 
 def test_every_fault_is_in_the_table():
     seen = {fault.name for _, fault, _ in cases()}
-    assert set(shipped()) == seen
+    assert set(shipped_faults()) == seen
 
 
 def test_300_s_without_service_under_a_fault_that_does_not_take_it_away_are_a_fail():
@@ -111,7 +112,7 @@ def test_a_cost_survives_the_log():
 def test_costs_are_lenient_to_names_that_there_are_not():
     topology = CASTS["web-iscsi"].topology
     nowhere = CASTS["services-3"]  # other nodes, other networks, no disk
-    for name in shipped():
+    for name in shipped_faults():
         for sample in samples(FAULTS[name]):
             fault = fault_from_sample(nowhere, name, sample)
             if fault is not None:

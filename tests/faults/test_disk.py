@@ -76,7 +76,7 @@ def test_a_delay_is_measured(cluster, disk):
 @pytest.mark.parametrize(("delay", "victims"), [("3s", []), ("3500ms", ["rs-01", "rs-02"]), ("5s", ["rs-01", "rs-02"])])
 def test_a_late_disk_is_a_reason_to_fence_only_where_a_stop_takes_longer_than_its_timeout(cluster, delay, victims):
     """Seen on machines. An array that is slow for all is made no faster by shooting one of them."""
-    cost = make_fault("disk-delay", lun="www", delay=delay).costs(cluster.topology)
+    cost = make_fault("disk-delay", lun="www", delay=delay).impact(cluster.topology)
     assert sorted(cost.victims) == victims and bool(cost.disturbed) == bool(victims)
 
 

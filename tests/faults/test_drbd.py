@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.faults.drbd import is_in_sync, repair_split_brain
+from fenceline.faults.storage.drbd import is_in_sync, repair_split_brain
 from fenceline.model.load import load_with_overrides, load_topology
 from tests.fakes import make_cluster
 

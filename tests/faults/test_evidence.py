@@ -7,8 +7,8 @@ import json
 import pytest
 
 from fenceline.faults import FAULTS
-from fenceline.steps import fault_evidence
-from fenceline.steps.fault_evidence import gather, load, of_run, words
+from fenceline.reference import fault_evidence
+from fenceline.reference.fault_evidence import gather, load, examples_in_run, format_evidence
 
 HANG = [{"kind": "fault.begin", "data": {"id": 1, "fault": "hang", "params": {"node": "rs-01"}}},
         {"kind": "tick", "data": {}},
@@ -24,27 +24,27 @@ def run(folder, events, begun="2026-01-01T00:00:00+00:00", kernel="7.2.7", drive
 
 
 def test_what_was_confirmed_is_kept(tmp_path):
-    found = of_run(run(tmp_path / "r", HANG))
+    found = examples_in_run(run(tmp_path / "r", HANG))
     assert found["hang uml"]["evidence"] == {"agent": "silent for 0.6 s"}
     assert found["hang uml"]["kernel"] == "7.2.7" and found["hang uml"]["params"] == {"node": "rs-01"}
 
 
 def test_it_is_of_the_machines_that_there_were(tmp_path):
-    assert list(of_run(run(tmp_path / "r", HANG, driver="libvirt", kernel="6.1.0-56-amd64"))) == ["hang libvirt"]
-    assert of_run(run(tmp_path / "none", HANG, driver=None)) == {}
+    assert list(examples_in_run(run(tmp_path / "r", HANG, driver="libvirt", kernel="6.1.0-56-amd64"))) == ["hang libvirt"]
+    assert examples_in_run(run(tmp_path / "none", HANG, driver=None)) == {}
 
 
 def test_what_was_not_confirmed_is_not(tmp_path):
     unconfirmed = {"kind": "fault.unconfirmed", "data": {"id": 1, "reason": "it ticks"}}
-    assert of_run(run(tmp_path / "r", [HANG[0], unconfirmed])) == {}
+    assert examples_in_run(run(tmp_path / "r", [HANG[0], unconfirmed])) == {}
 
 
 def test_what_is_no_finished_run(tmp_path):
-    assert of_run(tmp_path / "none") == {}
+    assert examples_in_run(tmp_path / "none") == {}
     folder = run(tmp_path / "r", HANG)
     with (folder / "events.jsonl").open("a") as file:
         file.write('{"kind":"fault.heal')
-    assert "hang uml" in of_run(folder)
+    assert "hang uml" in examples_in_run(folder)
 
 
 def test_the_latest_counts(tmp_path, monkeypatch):
@@ -60,7 +60,7 @@ def test_the_latest_counts(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("evidence", "line"), [
     ({"a": 1, "b": {"c": [1, 2]}}, "a 1, b c 1/2"), ({"x": []}, "x none"), ("a\n b", "a b")])
 def test_in_one_line(evidence, line):
-    assert words(evidence) == line
+    assert format_evidence(evidence) == line
 
 
 def test_what_is_known_is_of_faults_that_there_are():

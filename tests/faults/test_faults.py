@@ -105,7 +105,7 @@ def test_the_watchdog_of_a_node_that_hangs_goes_on(tmp_path):
     """Seen: a hung node of an SBD pair was never reset, and the pair that did all right had its disk mounted twice."""
     with make_cluster(load_topology("web-iscsi-sbd"), tmp_path) as cluster:
         for node, dead, call in (("rs-01", (), "pause 5"), ("rs-02", ("rs-02",), "pause"), ("san-01", (), "pause")):
-            cluster.faults = SimpleNamespace(in_force=lambda name, dead=dead: [
+            cluster.faults = SimpleNamespace(active_by_name=lambda name, dead=dead: [
                 SimpleNamespace(fault=make_fault(name, node=one)) for one in dead])
             make_fault("hang", node=node).inject(cluster)
             assert cluster.machines[node].calls == [call]

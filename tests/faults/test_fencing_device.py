@@ -150,15 +150,15 @@ def test_healing_one_that_left_its_node_off_switches_it_on(cluster, bench):  # n
 
 
 def test_what_they_cost(cluster):
-    assert make_fault("fence-device-early", node="rs-01").costs(cluster.topology) == Impact()
-    assert make_fault("fence-device-on-node-supply", node="rs-01").costs(cluster.topology) == Impact()
-    assert make_fault("fence-device-gentle", node="rs-01", seconds=30).costs(cluster.topology) == (
+    assert make_fault("fence-device-early", node="rs-01").impact(cluster.topology) == Impact()
+    assert make_fault("fence-device-on-node-supply", node="rs-01").impact(cluster.topology) == Impact()
+    assert make_fault("fence-device-gentle", node="rs-01", seconds=30).impact(cluster.topology) == (
         Impact(fencing_slower=frozenset({("rs-01", 30.0)})))
     # a fencing that reboots waits for the node to be on again, and never counts
     leaves_off, fencing = make_fault("fence-device-leaves-off", node="rs-01"), cluster.topology.fencing
-    assert leaves_off.costs(cluster.topology) == Impact(unfenceable=frozenset({"rs-01"}))
+    assert leaves_off.impact(cluster.topology) == Impact(unfenceable=frozenset({"rs-01"}))
     only_off = cluster.topology.model_copy(update={"fencing": fencing.model_copy(update={"action": "off"})})
-    assert leaves_off.costs(only_off) == Impact()
+    assert leaves_off.impact(only_off) == Impact()
 
 
 @pytest.mark.parametrize(("name", "parameters", "message"), [

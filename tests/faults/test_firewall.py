@@ -63,13 +63,13 @@ def test_nobody_has_asked_a_shut_port(cluster):
 
 def test_what_it_costs(web):
     def costs(**more):
-        return make_fault("firewall", node=NODE, **more).costs(web)
+        return make_fault("firewall", node=NODE, **more).impact(web)
     assert costs(networks="heartbeat") == Impact(unheard=frozenset({("heartbeat", "rs-02", NODE)}))
     assert costs(networks="heartbeat", way="out") == Impact(unheard=frozenset({("heartbeat", NODE, "rs-02")}))
     assert costs(networks="service") == Impact(unfit=frozenset({NODE}))
     assert costs(networks="service", peers="rs-02") == Impact(), "clients get through"
     assert costs(networks="management").disarmed == frozenset({NODE})
-    assert make_fault("port-shut", node=NODE, service="web").costs(web) == Impact(unfit_for=frozenset({("web", NODE)}))
+    assert make_fault("port-shut", node=NODE, service="web").impact(web) == Impact(unfit_for=frozenset({("web", NODE)}))
 
 
 #: In a network namespace of its own: who answers 127.0.0.1 on port 8080 by UDP, asked three times.
@@ -95,7 +95,7 @@ print(subprocess.run(["nft", "-j", "list", "counters"], capture_output=True, tex
 def test_the_kernel_takes_the_rules(cluster, monkeypatch, name, parameters, said):
     skip_unless("ip", "nft", "unshare")
     rules = []
-    monkeypatch.setattr("fenceline.faults.firewall.device", lambda *_: "lo")
+    monkeypatch.setattr("fenceline.faults.network.firewall.device", lambda *_: "lo")
     monkeypatch.setattr(cluster.sessions[NODE], "run", lambda command, within, text: rules.append(text))
     make_fault(name, node=NODE, **parameters).inject(cluster)
     done = subprocess.run(["unshare", "-n", "python3", "-c", _ASK, rules[0]], capture_output=True, text=True,

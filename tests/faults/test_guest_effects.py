@@ -9,9 +9,10 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import FaultError, MachineError
-from fenceline.faults import clock, make_fault
+from fenceline.faults.machine import clock
+from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
-from fenceline.faults.clock import _SET_TICK_SCRIPT
+from fenceline.faults.machine.clock import _SET_TICK_SCRIPT
 from fenceline.guest.ssh import Result
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology, parse_topology
@@ -26,14 +27,14 @@ class Guest:
     def __init__(self, log: EventLog, node: str) -> None:
         self.log, self.node = log, node
         self.expect_reply: list[tuple[str, int, object, str]] = []
-        self.deferred_jobs: list[str] = []
+        self.asked: list[str] = []
 
     def says(self, part: str, out: object = "", status: int = 0, err: str = "") -> None:
         self.expect_reply.insert(0, (part, status, out, err))
 
     def run(self, command, within=30.0, check=True, text=None):
         line = command if isinstance(command, str) else " ".join(command)
-        self.deferred_jobs.append(line)
+        self.asked.append(line)
         for part, status, out, err in self.expect_reply:
             if part in line:
                 if isinstance(out, Exception):
@@ -173,7 +174,7 @@ def test_a_clock_is_held_against_that_of_its_world(cluster):
 def test_target_stop_is_seen_by_every_initiator(cluster):
     fault = make_fault("target-stop")
     fault.inject(cluster)
-    assert "echo 0 >" in cluster.guests["san-01"].deferred_jobs[-1]
+    assert "echo 0 >" in cluster.guests["san-01"].asked[-1]
     cluster.guests["rs-01"].says("iscsi_session", out="FAILED\n")
     cluster.guests["rs-02"].says("iscsi_session", out="LOGGED_IN\n")
     with pytest.raises(FaultError):
@@ -285,7 +286,8 @@ def test_a_connection_that_is_not_there_can_not_be_reset(cluster):
 
 @pytest.mark.parametrize("name", ["_STROBE", "_SHUT_DOWN", "_TIMEOUT", "_SET_TICK"])
 def test_scripts_for_the_guest_are_python(name):
-    from fenceline.faults import clock, watchdog; from fenceline.faults import iscsi
+    from fenceline.faults.machine import clock
+    from fenceline.faults.fencing import watchdog; from fenceline.faults import iscsi
     source = next(getattr(module, name) for module in (clock, iscsi, watchdog) if hasattr(module, name))
     compile(source, name, "exec")
 
@@ -295,7 +297,7 @@ def test_a_daemon_that_nobody_starts_again_is_started_once_it_may_live(cluster):
     cluster.stack.start_daemon = lambda *who: started.append(who)
     make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync").heal(cluster)
     assert started == [("rs-01", "corosync")]
-    assert "kill -KILL -- -$(cat /run/fenceline-respawn-corosync.pid)" in cluster.guests["rs-01"].deferred_jobs[-1]
+    assert "kill -KILL -- -$(cat /run/fenceline-respawn-corosync.pid)" in cluster.guests["rs-01"].asked[-1]
 
 
 @pytest.mark.parametrize("slow", [0.0, -3.0])
@@ -304,5 +306,5 @@ def test_a_clock_is_stepped_by_its_own_time(cluster, slow):
     guest = cluster.guests["rs-01"]
     guest.says("date +%s.%N", lambda: f"{time.time() + slow:.6f}")
     make_fault("clock-step", node="rs-01", seconds=60).inject(cluster)
-    (line,) = [line for line in guest.deferred_jobs if "clock_settime" in line]
+    (line,) = [line for line in guest.asked if "clock_settime" in line]
     assert float(line.split()[-1]) == pytest.approx(60 - slow, abs=0.9)  # how exactly a clock must be known

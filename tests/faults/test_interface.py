@@ -78,18 +78,18 @@ def test_big_packets_that_nobody_could_send(cluster):
 
 
 def test_what_a_hole_costs(web):
-    assert make_fault("packet-size-drop", network="service").costs(web) == Impact()
-    assert make_fault("packet-size-drop", network="heartbeat").costs(web).unheard == frozenset({
+    assert make_fault("packet-size-drop", network="service").impact(web) == Impact()
+    assert make_fault("packet-size-drop", network="heartbeat").impact(web).unheard == frozenset({
         ("heartbeat", "rs-01", "rs-02"), ("heartbeat", "rs-02", "rs-01")})
-    assert make_fault("packet-size-drop", network="storage").costs(web).unfit == frozenset({"san-01"})
+    assert make_fault("packet-size-drop", network="storage").impact(web).unfit == frozenset({"san-01"})
     # seen: a client of NFS waited from the first packet on, and the fault was said to have nothing to do with it
     files = load_topology("ha-nfs")
-    assert make_fault("packet-size-drop", network="service").costs(files).stopped == frozenset(files.services)
+    assert make_fault("packet-size-drop", network="service").impact(files).stopped == frozenset(files.services)
 
 
 def test_an_interface_costs_what_its_cable_does(web):
-    down = make_fault("interface-down", node=NODE, networks="heartbeat,service").costs(web)
-    assert down == make_fault("network-cut", node=NODE, networks="heartbeat,service").costs(web) != Impact()
+    down = make_fault("interface-down", node=NODE, networks="heartbeat,service").impact(web)
+    assert down == make_fault("network-cut", node=NODE, networks="heartbeat,service").impact(web) != Impact()
 
 
 @pytest.mark.parametrize("size", [599, 1401, "many"])

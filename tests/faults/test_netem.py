@@ -30,4 +30,4 @@ def test_the_question_passes_where_packets_are_damaged(tmp_path, at_port, asks, 
 
 @pytest.mark.parametrize(("percent", "pings"), [(20, 200), (0.5, 1000), (0.01, 2000)])
 def test_a_small_share_is_looked_for_among_more_pings(percent, pings):
-    assert make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=percent)._pings[0] == pings
+    assert make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=percent)._ping_settings[0] == pings

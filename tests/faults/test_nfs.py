@@ -10,7 +10,8 @@ import pytest
 
 from fenceline.core.clock import HostClock
 from fenceline.core.errors import FaultError
-from fenceline.faults import make_fault, nfs
+from fenceline.faults import make_fault
+from fenceline.faults.storage import nfs
 from fenceline.judge import build_history
 from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.model.load import load_topology, parse_topology
@@ -43,7 +44,7 @@ def cluster(monkeypatch):
 def test_a_restart_is_confirmed_by_the_age_of_the_threads(cluster):
     fault, server = make_fault("nfs-restart"), cluster.guests["nfs-01"]
     fault.inject(cluster)
-    assert server.deferred_jobs[-1].startswith("rpc.nfsd 0 || exit 1; (sleep 0; rpc.nfsd -N 3 8) </dev/null")
+    assert server.asked[-1].startswith("rpc.nfsd 0 || exit 1; (sleep 0; rpc.nfsd -N 3 8) </dev/null")
     server.says("etimes", "99999999\n" * 8)
     with pytest.raises(FaultError, match="older than the fault"):
         fault.confirm(cluster, 0)
@@ -74,7 +75,7 @@ def test_healed_is_who_answers(cluster, name):
 def test_stale_is_what_a_client_is_told(cluster):
     fault, client = make_fault("nfs-stale"), cluster.guests["node1"]
     fault.inject(cluster)
-    assert "fsid=1001 10.74.3.0/24:/srv/export/htdoc" in cluster.guests["nfs-01"].deferred_jobs[-1]
+    assert "fsid=1001 10.74.3.0/24:/srv/export/htdoc" in cluster.guests["nfs-01"].asked[-1]
     with pytest.raises(FaultError, match="whoever has it mounted"):
         fault.confirm(cluster, 0)
     client.says("touch", status=1, err="touch: Permission denied")
@@ -85,7 +86,7 @@ def test_stale_is_what_a_client_is_told(cluster):
     with pytest.raises(FaultError, match="no client to have a stale file handle"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
-    assert "fsid=1 10.74.3.0/24" in cluster.guests["nfs-01"].deferred_jobs[-1]
+    assert "fsid=1 10.74.3.0/24" in cluster.guests["nfs-01"].asked[-1]
     client.says("touch")
     assert fault.confirm_healed(cluster) == {"clients": {"node1": "there"}}
 
@@ -151,7 +152,7 @@ def test_an_answer_to_a_null_call(monkeypatch, answer, wanted):
 
 
 def test_the_port_is_that_of_the_packets_and_of_exports_options():
-    from fenceline.faults.traffic import KINDS
+    from fenceline.faults.network.traffic import KINDS
     from fenceline.storage.nfs.server import export_options, fsids
     assert KINDS["nfs"].ports == ((PORT, PORT),)
     topology = parse_topology(TOPOLOGY.model_dump(mode="json"), "a test")
@@ -161,7 +162,7 @@ def test_the_port_is_that_of_the_packets_and_of_exports_options():
 
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
 def test_it_hits_what_is_on_the_server_and_no_node(name):
-    log = logs.Log(TOPOLOGY).fault(5, name, cost=make_fault(name).costs(TOPOLOGY), healed=9).end(12)
+    log = logs.Log(TOPOLOGY).fault(5, name, cost=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
     costs = [one.impact for _, one in impairment_timeline(build_history(log.events, TOPOLOGY))]
     assert [one.stopped | one.disturbed for one in costs] == [frozenset(), {"web"}, frozenset()]
     assert not costs[1].lost and not costs[1].unfit

@@ -46,8 +46,8 @@ OWN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("f
     (Groups(NODE), "a,b|c", (("a", "b"), ("c",))), (Groups(NODE), [["a"], ["b"]], (("a",), ("b",))),
 ])
 def test_what_is_read(kind, written, value):
-    assert kind.read(written) == value == kind.read(kind.read(written))
-    assert type(kind.read(written)) is type(value)
+    assert kind.parse(written) == value == kind.parse(kind.parse(written))
+    assert type(kind.parse(written)) is type(value)
 
 
 @pytest.mark.parametrize(("kind", "written", "said"), [
@@ -71,7 +71,7 @@ def test_what_is_read(kind, written, value):
 ])
 def test_what_is_refused(kind, written, said):
     with pytest.raises(ValueError, match="^(?s:.*)$") as refused:
-        kind.read(written)
+        kind.parse(written)
     assert said in str(refused.value)
 
 
@@ -112,8 +112,8 @@ def test_a_parameter_that_does_not_say_what_it_takes_is_refused():
         name: ClassVar[str] = "vague"
         targets: ClassVar[tuple[str, ...]] = ()
 
-        def costs(self, *_): ...
-        inject = confirm = heal = confirm_healed = costs
+        def impact(self, *_): ...
+        inject = confirm = heal = confirm_healed = impact
     with pytest.raises(TypeError, match="Vague: the parameter 'anything' does not say what it takes"):
         fault(Vague)
     assert "vague" not in FAULTS

@@ -10,7 +10,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
-from fenceline.faults.flap import Phases
+from fenceline.faults.network.flap import Phases
 from fenceline.machines.network.measurement import Watch
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
@@ -221,9 +221,9 @@ def test_a_kind_of_another_stack_is_refused(net):
 def test_heartbeats_are_known_by_the_port_that_the_topology_says():
     topology = load_topology("web-nfs-heartbeat")
     fault = make_fault("packet-kind-drop", network="heartbeat", kind="heartbeat")
-    assert fault._match(topology).nft == "udp dport 694"
+    assert fault._packet_filter(topology).nft == "udp dport 694"
     stack = topology.stack.model_copy(update={"udpport": 1694})
-    assert fault._match(topology.model_copy(update={"stack": stack})).nft == "udp dport 1694"
+    assert fault._packet_filter(topology.model_copy(update={"stack": stack})).nft == "udp dport 1694"
 
 
 def test_drops_of_different_kinds_live_side_by_side(net):
@@ -269,7 +269,7 @@ def test_a_share_of_one_link_is_lost_one_way(net, percent):
 def test_what_a_link_s_loss_costs(net):
     def cost(percent, networks="heartbeat-a", name="link-loss", **more):
         return make_fault(name, sender="node1", receiver="node2", networks=networks, **more,
-                          **({"percent": percent} if percent else {})).costs(net.cluster.topology)
+                          **({"percent": percent} if percent else {})).impact(net.cluster.topology)
     assert cost(1) == cost(40, "service") == Impact()
     assert cost(40).unsteady == {("heartbeat-a", "node1", "node2")}
     assert cost(40).apart_a_minute > cost(5).apart_a_minute > 0

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.faults.quorum import parse_device_votes, parse_expected
+from fenceline.faults.admin.quorum import parse_device_votes, parse_expected
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster
 

@@ -9,14 +9,14 @@ import pytest
 
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import help_of, types_of
-from fenceline.steps.fault_reference import families, page, sentences
+from fenceline.reference.faults import families, page, injecting_steps
 
 OWN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
 
 
 def test_the_page_is_up_to_date():
-    written = Path(__file__).parents[2] / "docs" / "faults.md"
-    assert written.read_text() == page(OWN.values()), "python -m fenceline.steps.fault_reference > docs/faults.md"
+    written = Path(__file__).parents[2] / "docs" / "reference" / "faults.md"
+    assert written.read_text() == page(OWN.values()), "python -m fenceline.reference.faults > docs/reference/faults.md"
 
 
 @pytest.mark.parametrize("name", sorted(OWN))
@@ -24,7 +24,7 @@ def test_every_fault_has_a_family_a_sentence_and_words_for_its_parameters(name):
     cls = OWN[name]
     assert hasattr(sys.modules[cls.__module__], "FAMILY")
     assert (cls.__doc__ or "").strip().split("\n\n")[0].rstrip().endswith(".")
-    assert sentences().get(name), f"no step injects {name}"
+    assert injecting_steps().get(name), f"no step injects {name}"
     assert all(help_of(cls, name) for name in types_of(cls))
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.faults.reservation import parse_holder, parse_keys
+from fenceline.faults.storage.reservation import parse_holder, parse_keys
 
 HEAD = "  LIO-ORG   IBLOCK            4.0 \n  Peripheral device type: disk\n"
 NO_KEYS = HEAD + "  PR generation=0x4, there are NO registered reservation keys\n"
@@ -30,14 +30,14 @@ class Target:
 
     def __init__(self, cluster):
         self.keys, self.holder = NO_KEYS, FREE
-        self.deferred_jobs = []
+        self.asked = []
         self.refusals = []
         for node, session in cluster.sessions.items():
             session.answer = lambda command, node=node: self.answer(node, command)
             session.wait = lambda within: 0.0
 
     def answer(self, node, command):
-        self.deferred_jobs.append(f"{node} {command}")
+        self.asked.append(f"{node} {command}")
         if self.refusals:
             return self.refusals.pop(0)
         if "--read-keys" in command:
@@ -66,7 +66,7 @@ def test_made_lost_made_again_and_given_up(cluster, target):
     cluster.faults.heal(made)
     assert target.keys == NO_KEYS
     assert any("rs-01 sg_persist --out --reserve --param-rk=0x1 --prout-type=5 /dev/fenceline/www" in line
-               for line in target.deferred_jobs)
+               for line in target.asked)
 
 
 @pytest.mark.parametrize(("keys", "holder"), [(ONE_KEY, HELD), (TWO_KEYS, FREE), (NO_KEYS, FREE)])
@@ -107,7 +107,7 @@ NOT_READY = (2, HEAD + "PR out (Register): Device not ready\nsg_persist failed: 
 def test_a_target_that_has_something_to_say_first_is_asked_again(cluster, target):
     target.keys, target.holder, target.refusals = TWO_KEYS, HELD, [ATTENTION, ATTENTION]
     assert make_fault("lun-reserved", lun="www").confirm(cluster, 0)
-    assert len(target.deferred_jobs) == 4
+    assert len(target.asked) == 4
 
 
 def test_a_key_that_is_registered_all_the_same(cluster, target):

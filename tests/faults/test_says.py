@@ -18,7 +18,7 @@ from fenceline.faults.parameters import Choice, Daemon, Network, Seconds
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
-from fenceline.steps.fault_reference import families
+from fenceline.reference.faults import families
 from fenceline.steps.faults import step_texts_of, fault_steps
 
 
@@ -35,16 +35,16 @@ class Coffee(OnNode):
     daemon: Annotated[Daemon, ", which hates coffee"] = "corosync"
     kind: Annotated[str, Choice(("black", "WHITE", "COLD"))] = "black"
     name: ClassVar[str] = "coffee"
-    says: ClassVar[tuple[StepText, ...]] = (
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("coffee is spilled over <node> for <seconds>", given="coffee was spilled over <node>, for <seconds:s>"),
         StepText("<kind:black|milky=WHITE> coffee makes <daemon> of <node> wet in the <network>"),
         StepText("coffee that is <how:cold|white> is spilled over who serves <service:quoted>", node=serving_node,
              kind=_what_it_does),
     )
-    heal_says: ClassVar[tuple[StepText, ...]] = (StepText("<node> is dry again"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is dry again"),)
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
 
-    def costs(self, topology) -> Impact:
+    def impact(self, topology) -> Impact:
         return Impact()
 
     def inject(self, cluster: Any) -> None: ...
@@ -65,9 +65,9 @@ class Soup(OnNode):
     """Somebody spills soup over ``node``."""
 
     name: ClassVar[str] = "soup"
-    says: ClassVar[tuple[StepText, ...]] = (StepText("soup is spilled over <node>"),)
-    heal_says: ClassVar[tuple[StepText, ...]] = Coffee.heal_says
-    costs = inject = confirm = heal = confirm_healed = Coffee.costs
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("soup is spilled over <node>"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = Coffee.heal_steps
+    impact = inject = confirm = heal = confirm_healed = Coffee.impact
 
 
 class Stage:
@@ -96,7 +96,7 @@ def stage(monkeypatch):
     """A stage in a house where Coffee, Tea and Soup are faults."""
     FAULTS.load()
     there = dict(FAULTS._items)
-    monkeypatch.setattr(FAULTS, "_there", there)
+    monkeypatch.setattr(FAULTS, "_items", there)
     for cls in (Coffee, Tea, Soup):
         fault(cls)
     return Stage()
@@ -135,7 +135,7 @@ def test_a_sentence_that_several_faults_share_heals_whichever_is_in_force(stage)
 
 
 def test_a_fault_made_from_another_has_not_its_sentences(stage):
-    assert step_texts_of(Tea, "says") == step_texts_of(Tea, "heal_says") == ()
+    assert step_texts_of(Tea, "inject_steps") == step_texts_of(Tea, "heal_steps") == ()
 
 
 def test_what_it_needs_is_known_from_the_sentence_alone(stage):

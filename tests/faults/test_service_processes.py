@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
-from fenceline.faults.hang import signal_service
+from fenceline.faults.process.hang import signal_service
 from fenceline.guest.ssh import Result
 from fenceline.model.declared_daemons import AgentResource
 from tests.checks import free_port

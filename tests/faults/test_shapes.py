@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.faults import shapes
+from fenceline.faults.network import shapes
 
 FIVE = ("a", "b", "c", "d", "e")
 

@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults import make_fault
-from fenceline.faults.cluster_software import wait_joined
+from fenceline.faults.admin.cluster_software import wait_joined
 from fenceline.machines.protocol import Power
 from fenceline.model.load import load_topology
 from tests.fakes import FakeCluster, make_cluster

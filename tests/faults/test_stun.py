@@ -93,12 +93,12 @@ def test_out_of_range(name, parameters, message):
     (NODE, 1, {NODE}), (NODE, 60, {NODE}), (NODE, 0.5, set()), ("san-01", 60, set())])
 def test_what_it_costs_is_how_long_it_is(web, name, node, seconds, victims):
     """The token of web-iscsi is 1 s. While it stands still it is out: that its machine tells."""
-    assert make_fault(name, node=node, seconds=seconds).costs(web) == Impact(victims=frozenset(victims))
+    assert make_fault(name, node=node, seconds=seconds).impact(web) == Impact(victims=frozenset(victims))
 
 
 def test_one_that_is_shorter_than_the_token_excuses_no_fencing(web):
     patient = web.model_copy(update={"stack": web.stack.model_copy(update={"token": 4.0})})
-    assert make_fault("stun", node=NODE, seconds=1).costs(patient) == Impact()
+    assert make_fault("stun", node=NODE, seconds=1).impact(patient) == Impact()
 
 
 def test_the_scene_waits_until_it_is_over(stage):

@@ -7,8 +7,9 @@ import subprocess
 import pytest
 
 from fenceline.core.errors import ClusterError, FaultError
-from fenceline.faults import make_fault, upgrade
-from fenceline.faults.upgrade import _REINSTALL_SCRIPT
+from fenceline.faults import make_fault
+from fenceline.faults.admin import upgrade
+from fenceline.faults.admin.upgrade import _REINSTALL_SCRIPT
 from fenceline.machines.protocol import Power
 from tests.faults.test_faults import NODE
 from tests.faults.test_power import booting
@@ -87,7 +88,7 @@ def test_what_is_no_package_is_refused(cluster, package):
 
 
 def test_only_the_cluster_software_costs_the_node(cluster):
-    costs = {name: make_fault("package-upgrade", node=NODE, package=name).costs(cluster.topology)
+    costs = {name: make_fault("package-upgrade", node=NODE, package=name).impact(cluster.topology)
              for name in ("corosync", "pacemaker", "resource-agents")}
     assert costs["corosync"].left == costs["pacemaker"].left == {NODE}
     assert costs["resource-agents"] == upgrade.Impact()

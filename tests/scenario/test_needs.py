@@ -75,8 +75,8 @@ def test_what_is_not_offered_is_said_with_the_stack(problems, topology, when, th
     ('the disk behind the LUN "data" fails', BACK, "no LUN 'data' in web-iscsi; there are www"),
     ('the node that serves "shop" now hangs', BACK, "no service 'shop'; there are web"),
     (CUT, '"shop" answers within 9 seconds', "web-iscsi has no service 'shop'; there are web"),
-    (CUT, 'the promise "two mounts" is broken within 9 seconds', "no promise 'two mounts'"),
-    ('the fault "network-cutt" comes with node=rs-01', BACK, "the nearest: network-cut"),
+    (CUT, 'the invariant "two mounts" is violated within 9 seconds', "no promise 'two mounts'"),
+    ('the fault "network-cutt" is injected with node=rs-01', BACK, "the nearest: network-cut"),
     ("9 ms after the VIP moves: the power of the standby is cut", BACK, "'the VIP moves' is no moment"),
     ("9 ms after node rs-09 boots: the power of the standby is cut", BACK, "'node rs-09' is no node here"),
 ])
@@ -87,13 +87,13 @@ def test_a_name_that_there_is_not_is_told_before_anything_is_run(problems, when,
 
 
 @pytest.mark.parametrize(("when", "then_when", "told"), [
-    (CUT, "the networks of the active node are mended", "could be healed by it: it is for network-cut"),
-    ("the heartbeat network of the active node is cut", "the networks of the active node are mended", ""),
+    (CUT, "the networks of the active node are restored", "could be healed by it: it is for network-cut"),
+    ("the heartbeat network of the active node is cut", "the networks of the active node are restored", ""),
     ("9 ms after fencing starts: the heartbeat network of the active node is cut",
-     "the networks of the active node are mended", ""),
-    ("9 ms after fencing starts: the networks of the active node are mended",
+     "the networks of the active node are restored", ""),
+    ("9 ms after fencing starts: the networks of the active node are restored",
      "the heartbeat network of the active node is cut", ""),
-    ('the fault "network-cut" comes with node=rs-01 networks=heartbeat', "the networks of node rs-01 are mended", ""),
+    ('the fault "network-cut" is injected with node=rs-01 networks=heartbeat', "the networks of node rs-01 are restored", ""),
     ("the active node hangs", "the active node is switched on", ""),  # who was fenced, and left off, too
 ])
 def test_a_healing_that_would_find_nothing_is_told_before_anything_is_run(problems, when, then_when, told):

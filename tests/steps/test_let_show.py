@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.machines.protocol import Power
 from fenceline.stacks.state import MemberState
-from fenceline.steps import interruptions
+from fenceline.steps import assertions, clients, interruptions
 from tests.steps.colours import green, red
 
 A, B = "the active node", "the standby"

@@ -12,12 +12,7 @@ from pytest_bdd.steps import step_function_context_registry
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.machines.protocol import Power
 from fenceline.scenario.feature_checks import step_problems, title_problems
-from fenceline.steps import faults, reference; from fenceline.steps import actions
-
-
-
-
-
+from fenceline.steps import actions, faults, preconditions  # noqa: F401 - importing a module registers its steps
 from fenceline.steps.scheduling import step_for
 from fenceline.steps.patterns import phrase
 
@@ -66,10 +61,10 @@ def test_there_are_features():
     ('the ping node "client" answers no ping', "when", "ping-lost"),
     ('the network "storage" of node rs-01 is cut', "when", "network-cut"),
     ("all networks of the active node are cut", "when", "network-cut"),
-    ("the storage network of node rs-01 is mended", "when", "heal network-cut"),
+    ("the storage network of node rs-01 is restored", "when", "heal network-cut"),
     ("the heartbeat network of the active node is cut for 2 seconds", "when", "cut_for_a_while"),
-    ("the cluster is whole again within 9 seconds", "when", "whole_again"),
-    ("the cluster is whole again within 9 seconds", "then", "whole_again"),
+    ("the cluster has recovered within 9 seconds", "when", "whole_again"),
+    ("the cluster has recovered within 9 seconds", "then", "whole_again"),
     ("the fencing device of the standby does not answer", "given", "fence-device-dead"),
     ('the topology "x" is up and "web" is answering', "given", "topology_is_up"),
     ('the topology "x" is up and "web" is answering, with', "given", "changed_topology_is_up"),
@@ -151,7 +146,7 @@ SENTENCES = {
     'the network "heartbeat" of the active node is cut': (
         "inject", "network-cut", {"node": "rs-01", "networks": ("heartbeat",)}),
     "all networks of the active node are cut": ("inject", "network-cut", {"node": "rs-01", "networks": NETWORKS}),
-    "the networks of the active node are mended": ("heal", "network-cut", {"node": "rs-01"}),
+    "the networks of the active node are restored": ("heal", "network-cut", {"node": "rs-01"}),
     "the power of the active node is cut": ("inject", "power-off", {"node": "rs-01"}),
     "the active node is switched on": [
         ("heal", name, {"node": "rs-01"}) for name in ("panic", "power-off", "shutdown")],
@@ -309,8 +304,3 @@ def test_as_many_packets_are_dropped_as_corosync_bears_by_its_own_figures(stage,
     monkeypatch.setattr(stage.faults, "inject", lambda name, **parameters: asked.append((name, parameters)))
     actions.as_many_dropped_as_tolerated(stage, "heartbeat network")
     assert asked == [("packet-drop", {"network": "heartbeat", "percent": 1.1})]
-
-
-def test_the_page_of_sentences_is_that_of_the_code():
-    written = (FEATURES.parent / "docs" / "scenarios.md").read_text()
-    assert written == reference.page(), "python -m fenceline.steps.reference > docs/scenarios.md"

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.model.verdict import Verdict
-from fenceline.steps import waiting; from fenceline.steps import interruptions
+from fenceline.steps import interruptions, waiting
 from tests.cluster.test_serving import answers
 from tests.steps.colours import green, red
 

@@ -19,4 +19,4 @@ def test_a_cable_is_out_for_as_long_as_is_said(stage):
             if event.kind in ("link.down", "link.up")]
     assert [(kind, node) for kind, node, _ in seen] == [("link.down", "rs-02"), ("link.up", "rs-02")]
     assert seen[1][2] - seen[0][2] == pytest.approx(2, abs=0.3)
-    assert not stage.cluster.faults.in_force("network-cut")
+    assert not stage.cluster.faults.active_by_name("network-cut")

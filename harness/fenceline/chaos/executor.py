@@ -133,8 +133,8 @@ class ScheduleExecutor:
 
     def _stop(self, threads: list[Task], armed: list[AnchoredAction]) -> None:
         cluster = self.context.cluster
-        extra_times_s = [active.fault.heals_within(cluster) for active in cluster.faults.active
-                if hasattr(active.fault, "heals_within")]
+        extra_times_s = [active.fault.heal_timeout_s(cluster) for active in cluster.faults.active
+                if hasattr(active.fault, "heal_timeout_s")]
         deadline_ns = self.context.clock.now_ns() + round((_STOP_TIMEOUT_S * cluster.driver.slowdown + sum(extra_times_s)) * 1e9)
 
         def remaining_s() -> float:
@@ -187,7 +187,7 @@ class ScheduleExecutor:
         off = [node for node in fault.targets if node in cluster.machines and not cluster.is_running(node)]
         if reason is None and off:
             reason = f"{', '.join(off)} is not running"
-        if reason is None and getattr(fault, "on_serving", None) is False:
+        if reason is None and getattr(fault, "on_serving_node", None) is False:
             serving = self._active_node(getattr(fault, "service", self._service))
             reason = f"{serving} is already the active node" if serving in fault.targets else None
         return (None, reason) if reason else (fault, "")

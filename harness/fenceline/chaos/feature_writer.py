@@ -63,7 +63,7 @@ def _title(schedule: Schedule, writer: StepWriter, invariant: str) -> str:
 def _then_step(invariant: str) -> str:
     """Return the ``Then`` step for ``invariant``. Any step would do, because every invariant is always checked."""
     definition = INVARIANTS.get(invariant)
-    return definition.step_text if definition is not None and definition.step_text else "the cluster is whole again within 300 seconds"
+    return definition.step_text if definition is not None and definition.step_text else "the cluster has recovered within 300 seconds"
 
 
 def injection_step(action: Action, writer: StepWriter) -> str:
@@ -72,7 +72,7 @@ def injection_step(action: Action, writer: StepWriter) -> str:
     if step is not None:
         return step
     parameters = " ".join(shlex.quote(f"{name}={_parameter_text(value)}") for name, value in action.parameters.items())
-    return f'the fault "{action.fault}" comes with {parameters}'
+    return f'the fault "{action.fault}" is injected with {parameters}'
 
 
 def _parameter_text(value: object) -> str:
@@ -115,7 +115,7 @@ def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
     if end_s - now_s > 0.1:
         yield f"{round(end_s - now_s, 1):g} seconds pass"
     if any(action.after is not None for action in schedule.actions):
-        yield "all that was to come has come within 60 seconds"
+        yield "all scheduled steps have run within 60 seconds"
 
 
 def _own_duration_s(action: Action) -> float:

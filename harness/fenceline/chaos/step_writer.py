@@ -55,14 +55,14 @@ class StepWriter:
         """Return the ``When`` step that injects ``action``, or None if no step can express its parameters."""
         key = f"{action.fault} {action.parameters}"
         if key not in self._step_cache:
-            self._step_cache[key] = self._find(action, "says")
+            self._step_cache[key] = self._find(action, "inject_steps")
         return self._step_cache[key]
 
     def healing_step(self, action: Action) -> str:
         """Return the ``When`` step that heals ``action``."""
         if ACTIVE_NODE_NOW in action.parameters.values():
             return f'the fault "{action.fault}" is healed'
-        return self._find(action, "heal_says") or f'the fault "{action.fault}" is healed'
+        return self._find(action, "heal_steps") or f'the fault "{action.fault}" is healed'
 
     def _find(self, action: Action, which: str) -> str | None:
         cls = FAULTS[action.fault]
@@ -74,7 +74,7 @@ class StepWriter:
             return None
         for says in getattr(cls, which, ()):
             if "when" in says.texts:
-                step = self._fill_in(cls, says, action, wanted, active_nodes, which == "says")
+                step = self._fill_in(cls, says, action, wanted, active_nodes, which == "inject_steps")
                 if step is not None:
                     return step
         return None

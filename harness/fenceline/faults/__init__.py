@@ -6,4 +6,4 @@ Each fault is one class in a sub-package. The registry finds it through the ``fe
 
 from fenceline.faults.base import FAULTS, ActiveFault, Fault, FaultControl, duration_of, make_fault
 
-__all__ = ["FAULTS", "ActiveFault", "Fault", "FaultControl", "lasts", "make_fault"]
+__all__ = ["FAULTS", "ActiveFault", "Fault", "FaultControl", "duration_of", "make_fault"]

@@ -64,7 +64,7 @@ class Fault(Protocol):
 
     @property
     def targets(self) -> tuple[str, ...]: ...
-    def costs(self, topology: Topology) -> Impact: ...
+    def impact(self, topology: Topology) -> Impact: ...
     def inject(self, cluster: ClusterHandle) -> None: ...
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]: ...
     def heal(self, cluster: ClusterHandle) -> None: ...
@@ -88,7 +88,7 @@ class TimeLimited:
     seconds: float
 
     @property
-    def lasts(self) -> float:
+    def duration_s(self) -> float:
         """Seconds after which the fault ends."""
         return self.seconds
 
@@ -103,12 +103,12 @@ class OnCluster:
 
 def duration_of(fault: Fault) -> float | None:
     """Return the seconds after which a fault ends by itself, or None if only healing ends it."""
-    return getattr(fault, "lasts", None)
+    return getattr(fault, "duration_s", None)
 
 
 def affected_part_of(name: str) -> str:
     """Return the part of its targets that the named fault affects ("fencing device"), or "" for the whole machine."""
-    return getattr(FAULTS.get(name), "hits", "")
+    return getattr(FAULTS.get(name), "affected_part", "")
 
 
 def ending_fields(fault: Fault, topology: Topology) -> dict[str, Any]:
@@ -120,7 +120,7 @@ def ending_fields(fault: Fault, topology: Topology) -> dict[str, Any]:
         it).
     """
     event_fields: dict[str, Any] = {}
-    tolerated_s = fault.borne(topology) if hasattr(fault, "borne") else 0.0
+    tolerated_s = fault.tolerated_s(topology) if hasattr(fault, "tolerated_s") else 0.0
     if tolerated_s:
         event_fields["borne_s"] = tolerated_s
     if duration_of(fault) is not None:
@@ -152,12 +152,12 @@ def fault(cls: type) -> type:
         raise TypeError(f"{subject} is not a dataclass: write @dataclass(frozen=True) between @fault and the class")
     if cls.__doc__.startswith(f"{cls.__name__}("):  # the default docstring of a dataclass
         raise TypeError(f"{subject} has no docstring: add one, it becomes the entry in the fault reference")
-    if not callable(getattr(cls, "costs", None)):
+    if not callable(getattr(cls, "impact", None)):
         raise TypeError(f"{subject} does not declare its impact: add impact(topology) -> Impact, so that the judge knows what to require of the cluster while the fault is active")
     missing = [member for member in ("targets", "inject", "confirm", "heal", "confirm_healed") if not hasattr(cls, member)]
     if missing:
         raise TypeError(f"{subject} has no {', no '.join(missing)}")
-    for attribute in ("says", "heal_says"):
+    for attribute in ("inject_steps", "heal_steps"):
         step_texts = getattr(cls, attribute, ())
         if not isinstance(step_texts, tuple) or not all(isinstance(step_text, StepText) for step_text in step_texts):
             raise TypeError(f'{subject}: {attribute} must be a tuple: (StepText("..."),)')
@@ -246,7 +246,7 @@ class FaultControl:
         fault_id = next(self._ids)
         begin_event = log.record("fault", None, "fault.begin", {
             "id": fault_id, "fault": fault.name, "targets": list(fault.targets), "params": parameters,
-            "cost": fault.costs(self._cluster.topology).as_dict(), **({"drawn": True} if generated else {}),
+            "cost": fault.impact(self._cluster.topology).as_dict(), **({"drawn": True} if generated else {}),
             **ending_fields(fault, self._cluster.topology)})
         active = ActiveFault(fault_id, fault, entry, begin_event.t_ns)
         self.active.append(active)
@@ -339,7 +339,7 @@ class FaultControl:
         """
         claims, topology = self._claims(), self._cluster.topology
         return [active for active in self.active
-                if not active.fault.costs(topology).is_transient and not claims.has_released(active)]
+                if not active.fault.impact(topology).is_transient and not claims.has_released(active)]
 
     def active_by_name(self, name: str) -> list[ActiveFault]:
         """Return the active faults with the given name."""

@@ -92,7 +92,7 @@ class ClaimTracker:
         self._topology, self._active, self._events, self._clock = topology, list(active), events, clock
 
     def _held_by(self, active: InjectedFault) -> frozenset[Claim]:
-        duration_s = getattr(active.fault, "lasts", None)
+        duration_s = getattr(active.fault, "duration_s", None)
         if duration_s is not None and self._clock.now_ns() > active.begun_ns + (duration_s + _END_MARGIN_S) * 1e9:
             return frozenset()
         claims = claims_of(active.fault, self._topology)

@@ -144,4 +144,4 @@ def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:
 
 def chaos_samples(cls: type) -> tuple[str, ...]:
     """Return the samples that chaos campaigns use for a fault class: its ``chaos_samples``, or else all its samples."""
-    return cls.drawn if "drawn" in vars(cls) else samples(cls)
+    return cls.chaos_samples if "chaos_samples" in vars(cls) else samples(cls)

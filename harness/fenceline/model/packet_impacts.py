@@ -146,7 +146,7 @@ def rate_limited(topology: Topology, network: str, node: str, kbit: float) -> Im
 
 
 def traffic_lost(topology: Topology, network: str, kind: str, percent: float) -> Impact:
-    """Return the impact of losing ``percent`` of one ``kind`` of traffic (``fenceline.faults.traffic``) in ``network``.
+    """Return the impact of losing ``percent`` of one ``kind`` of traffic (``fenceline.faults.network.traffic``) in ``network``.
     """
     if network not in topology.networks:
         return Impact()

@@ -89,7 +89,7 @@ class StackModel(Strict):
     moves_by_preferred_node: ClassVar[bool] = False
     #: The rate in kbit/s below which a member misses heartbeats.
     heartbeat_kbit: ClassVar[int] = 20
-    #: The kind of traffic (``fenceline.faults.traffic``) that carries the heartbeats.
+    #: The kind of traffic (``fenceline.faults.network.traffic``) that carries the heartbeats.
     packets: ClassVar[str] = ""
     #: The timeout in seconds for starting or stopping a resource.
     action_timeout_s: ClassVar[float] = 40.0

@@ -78,7 +78,7 @@ class StorageKind:
     #: The field that names the storage host, and the term for that host in messages ("the iSCSI target").
     host_field: ClassVar[str] = ""
     host_title: ClassVar[str] = ""
-    #: The kind of traffic (``fenceline.faults.traffic``) that it sends.
+    #: The kind of traffic (``fenceline.faults.network.traffic``) that it sends.
     packets: ClassVar[str] = ""
     #: Whether its disks are block devices that several nodes share.
     is_block: ClassVar[bool] = False

@@ -16,9 +16,8 @@ from typing import Any
 from fenceline.cluster.waits import try_cleanup
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
-from fenceline.faults.cluster_software import configuration_digests
-from fenceline.judge.timeline.history import History, build_history
-from fenceline.judge.invariants.liveness import slowdown
+from fenceline.faults.admin.cluster_software import configuration_digests
+from fenceline.judge.timeline.history import History, build_history, slowdown
 from fenceline.judge.timeline.outages import outages
 from fenceline.judge.registry import all_invariants
 from fenceline.judge.timeline.requests import SLOW_NS

@@ -39,16 +39,16 @@ class ScenarioFaults:
     def heal_any(self, wanted: Sequence[tuple[str, Mapping[str, Any]]]) -> None:
         """Heal the active faults that match any (name, parameters) in ``wanted``.
 
-        If none matches, let the fault's class undo a matching condition that it did not inject (``heal_other``).
+        If none matches, let the fault's class undo a matching condition that it did not inject (``heal_untracked``).
 
         Raises:
             ClusterError: If there is nothing to heal.
         """
         cluster = self._context.cluster
-        chosen = [active for name, parameters in wanted for active in cluster.faults.in_force(name)
+        chosen = [active for name, parameters in wanted for active in cluster.faults.active_by_name(name)
                   if all(getattr(active.fault, key) == value for key, value in parameters.items())]
-        if not chosen and not any(hasattr(FAULTS[name], "heal_other")
-                                  and FAULTS[name].heal_other(cluster, **parameters)
+        if not chosen and not any(hasattr(FAULTS[name], "heal_untracked")
+                                  and FAULTS[name].heal_untracked(cluster, **parameters)
                                   for name, parameters in wanted):
             raise ClusterError(f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal")
         for active in chosen:

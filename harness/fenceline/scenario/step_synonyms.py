@@ -17,7 +17,7 @@ _PARAPHRASES = tuple((re.compile(pattern), step_text) for pattern, step_text in 
     (r"the (network|switch|ring|heartbeat|link|cluster)( between X and X)? "
      r"(splits|breaks|fails|is (cut|lost|partitioned|split))", "X and X don't hear each other any more on the X"),
     (r"the X is (cut|lost|partitioned|split)", "X and X don't hear each other any more on the X"),
-    (r"the X of X is (healed|restored|back|repaired)", "the X of X is mended"),
+    (r"the X of X is (healed|mended|back|repaired)", "the X of X is restored"),
     (r"X is (lost|unreachable)", "all networks of X are cut"),
     (r"X (fails over|moves|migrates|switches|relocates|is moved) to X( within X)?", r"X relocates to X\2"),
     (r"X (runs|is running|is) on X within X", "X relocates to X within X"),

@@ -211,12 +211,12 @@ class ScheduleGenerator:
         parameters = self._parameters(fault)
         on_active_node = self._retargeted_to_active_node(parameters, type(fault))
         # Some steps can only name the active node.
-        if stream.happens(self.profile.moving) or getattr(fault, "on_serving", None) or (
+        if stream.happens(self.profile.moving) or getattr(fault, "on_serving_node", None) or (
                 not self._has_step(name, parameters) and self._has_step(name, on_active_node)):
             parameters = on_active_node
         if guided and (survivor := self._surviving_target(parameters.get("node"), timing, drafts)):
             parameters = parameters | {"node": survivor}
-            if getattr(fault, "on_serving", None) or not self._has_step(name, parameters):
+            if getattr(fault, "on_serving_node", None) or not self._has_step(name, parameters):
                 return None
         try:
             action = Action.model_validate({"fault": name, "with": parameters, **timing,
@@ -231,7 +231,7 @@ class ScheduleGenerator:
     def _is_ineffective_at_start(self, fault: Any) -> bool:
         """Return whether ``fault`` needs an inactive node, but targets the node that is active at the start."""
         home = self.topology.preferred_nodes(self.service)[0]
-        return getattr(fault, "on_serving", None) is False and home in fault.targets
+        return getattr(fault, "on_serving_node", None) is False and home in fault.targets
 
     def _surviving_target(self, node: str | None, timing: dict[str, Any], drafts: Sequence[_Draft]) -> str | None:
         """Return the node that takes over, if ``node`` will probably be down at that time and the action be skipped."""
@@ -271,7 +271,7 @@ class ScheduleGenerator:
 
     def _varied(self, stream: RandomStream, fault: Any) -> Any:
         """Return ``fault`` with its numeric parameters scaled at random."""
-        step_parameters = {word for says in getattr(fault, "says", ()) for kind in says.texts for word, _ in says.words(kind)}
+        step_parameters = {word for says in getattr(fault, "inject_steps", ()) for kind in says.texts for word, _ in says.placeholders(kind)}
         for name, kind in types_of(type(fault)).items():
             if not isinstance(kind, Number) or isinstance(kind, Count) or name not in step_parameters:
                 continue
@@ -281,7 +281,7 @@ class ScheduleGenerator:
 
     def _retargeted_to_active_node(self, parameters: dict[str, Any], cls: type) -> dict[str, Any]:
         """Return ``parameters`` with the target replaced by "the node that serves now", where that is possible."""
-        if self.topology.services[self.service].active == "all" or getattr(cls, "on_serving", None) is False:
+        if self.topology.services[self.service].active == "all" or getattr(cls, "on_serving_node", None) is False:
             return parameters
         nodes = self.topology.preferred_nodes(self.service)
         for name, kind in types_of(cls).items():
@@ -328,7 +328,7 @@ class ScheduleGenerator:
         if key not in self._impact_cache:
             faults = self._faults(action)
             self._impact_cache[key] = (
-                tuple(dict.fromkeys(fault.costs(self.topology) for fault in faults)),
+                tuple(dict.fromkeys(fault.impact(self.topology) for fault in faults)),
                 frozenset((claim.resource, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)))
         return self._impact_cache[key]
 

@@ -1,0 +1,1 @@
+"""Faults that an administrator causes: cluster commands, quorum settings, stopped software and upgrades."""

@@ -1,0 +1,343 @@
+"""Administrative commands that disturb a cluster: move, ban, standby, maintenance, properties and manual fencing."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+from fenceline.core.errors import FaultError
+from fenceline.faults.base import OnCluster, OnNode, fault
+from fenceline.faults.claims import Claim, OneShot
+from fenceline.faults.parameters import SERVICE, Node, Service, NameList, Text
+from fenceline.faults.step_text import StepText, StepContext
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
+from fenceline.stacks.base import MaintainsNodes, require_ability
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = ("Administration", "with the cluster's own commands", "the opposite command is run")
+
+_LEAVE_TIMEOUT_S = 40.0  # time until a service must have left a node from which it is banned
+_PROPAGATION_TIMEOUT_S = 20.0  # time until a change must have reached every member
+_CONFIRM_PID_FILE = "/run/fenceline-confirm.pid"
+# Heartbeat reports standby only after the peer has taken over everything, including a database
+_STANDBY_TIMEOUT_S = 40.0
+
+
+@fault
+@dataclass(frozen=True)
+class Move:
+    """Moves ``service`` to ``node`` with the cluster's own command."""
+
+    service: Service
+    node: Node
+    name: ClassVar[str] = "move"
+    samples: ClassVar[tuple[str, ...]] = ("service={service} node={standby}",)
+    on_serving_node: ClassVar[bool | None] = False  # moving a service to the node that runs it has no effect
+    needs: ClassVar[tuple[str, ...]] = ("move",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is moved to <node>"),)
+
+    @property
+    def targets(self) -> tuple[str, ...]:
+        return (self.node,)
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact(disturbed=frozenset({self.service}))
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        # A second move replaces the first. Healing the last one removes the constraint.
+        return frozenset({Claim(f"the constraints of {self.service}", shared=type(self) is Move)})
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        cluster.stack.move(self.service, self.node)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        # A constraint appears in the configuration immediately, whether or not the service moves. A stack without
+        # constraints reports the move only after the takeover.
+        cluster.poll(lambda: cluster.stack.has_moves(self.service), 30,
+                     f"the cluster to report that {self.service} was moved", FaultError)
+        return {"constraint": f"{self.service} on {self.node}"}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        cluster.stack.clear_moves(self.service)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if cluster.stack.has_moves(self.service):
+            raise FaultError(f"the constraint from moving {self.service} is still there")
+        return {"constraint": "gone"}
+
+
+@fault
+@dataclass(frozen=True)
+class Ban(Move):
+    """Bans ``service`` from ``node`` with the cluster's own command."""
+
+    name: ClassVar[str] = "ban"
+    samples: ClassVar[tuple[str, ...]] = ("service={service} node={active}", "service={service} node={standby}")
+    on_serving_node: ClassVar[bool | None] = None
+    needs: ClassVar[tuple[str, ...]] = ("ban",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is forbidden to run on <node>"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is allowed to run on <node> again"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact(unfit_for=frozenset({(self.service, self.node)}))  # it can still run on other nodes
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        require_ability(cluster.stack, "ban").ban(self.service, self.node)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        evidence = super().confirm(cluster, since_ns)
+
+        def is_elsewhere() -> bool:
+            return cluster.stack.state().owner(self.service) != self.node
+        cluster.poll(is_elsewhere, _LEAVE_TIMEOUT_S, f"{self.service} to leave {self.node}", FaultError)
+        return {"constraint": f"{evidence['constraint']}: never", "runs_there": False}
+
+
+@fault
+@dataclass(frozen=True)
+class ConfigChange(OnCluster):
+    """Sets the cluster property ``key`` to ``value`` on all nodes."""
+
+    key: Annotated[str, Text("a property of the cluster")] = "cluster-recheck-interval"
+    value: Annotated[str, Text("its new value")] = "73s"
+    name: ClassVar[str] = "config-change"
+    chaos_samples: ClassVar[tuple[str, ...]] = ("",)
+    samples: ClassVar[tuple[str, ...]] = ("", "key=maintenance-mode value=true", "key=stonith-enabled value=false")
+    needs: ClassVar[tuple[str, ...]] = ("configuration",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the property <key> of the cluster is changed to <value>"),)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the property {self.key}")})
+
+    def impact(self, topology: Topology) -> Impact:
+        return common_impacts.property_set(topology, self.key, self.value)
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        require_ability(cluster.stack, "configuration").set_property(self.key, self.value)
+
+    def _wait_for_value(self, cluster: ClusterHandle, expected: str | None) -> dict[str, Any]:
+        values: dict[str, str | None] = {}
+
+        def all_agree() -> bool:
+            values.clear()
+            values.update({node: cluster.stack.property(self.key, node) for node in cluster.stack.state().online()
+                         if node in cluster.topology.cluster_nodes})  # a remote node has no copy
+            return bool(values) and set(values.values()) == {expected}
+        try:
+            cluster.poll(all_agree, _PROPAGATION_TIMEOUT_S, f"{self.key} to be {expected} in every member's own copy", FaultError)
+        except FaultError as error:
+            raise FaultError(f"{error.message}: {values}") from error
+        return {self.key: dict(values)}
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        return self._wait_for_value(cluster, self.value)
+
+    def _original(self, cluster: ClusterHandle) -> str | None:
+        return cluster.stack.original_property(self.key)
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        original = self._original(cluster)
+        if original is None:
+            cluster.stack.delete_property(self.key)
+        else:
+            cluster.stack.set_property(self.key, original)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return self._wait_for_value(cluster, self._original(cluster))
+
+
+@fault
+@dataclass(frozen=True)
+class Standby(OnNode):
+    """Puts ``node`` into standby. It remains a member, but runs no resources."""
+
+    name: ClassVar[str] = "standby"
+    samples: ClassVar[tuple[str, ...]] = ("node={active}", "node={standby}")
+    needs: ClassVar[tuple[str, ...]] = ("standby",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is put into standby"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is taken out of standby"),)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the standby of {self.node}")})
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact(unfit=frozenset({self.node}))
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        cluster.stack.standby(self.node, on=True)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        return self._wait_for_standby(cluster, True)
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        cluster.stack.standby(self.node, on=False)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return self._wait_for_standby(cluster, False)
+
+    def _wait_for_standby(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
+        def matches() -> bool:
+            return any(member.name == self.node and member.standby is expected for member in cluster.stack.state().members)
+        cluster.poll(matches, _STANDBY_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} standby", FaultError)
+        return {"standby": expected}
+
+
+@dataclass(frozen=True)
+class _ClusterProperty(OnCluster):
+    """Base class of faults that set a boolean cluster property. Healing sets the opposite value."""
+
+    property_name: ClassVar[str]
+    value: ClassVar[str]
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the property {self.property_name}")})
+
+    def _query(self, cluster: ClusterHandle) -> str:
+        return cluster.stack.property(self.property_name) or ""
+
+    def impact(self, topology: Topology) -> Impact:
+        return common_impacts.property_set(topology, self.property_name, self.value)
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        cluster.stack.set_property(self.property_name, self.value)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        current = self._query(cluster)
+        if current != self.value:
+            raise FaultError(f"not confirmed: {self.property_name} is {current or 'not set'}, not {self.value}")
+        return {self.property_name: current}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        cluster.stack.set_property(self.property_name, {"true": "false", "false": "true"}[self.value])
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        current = self._query(cluster)
+        if current == self.value:
+            raise FaultError(f"{self.property_name} is still {current}")
+        return {self.property_name: current}
+
+
+@fault
+@dataclass(frozen=True)
+class Maintenance(_ClusterProperty):
+    """Puts the cluster into maintenance mode, in which it does not start, stop or recover any resource."""
+
+    name: ClassVar[str] = "maintenance"
+    needs: ClassVar[tuple[str, ...]] = ("maintenance",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the cluster is put into maintenance mode"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the cluster is taken out of maintenance mode"),)
+    property_name: ClassVar[str] = "maintenance-mode"
+    value: ClassVar[str] = "true"
+
+
+def _services_on_node(context: StepContext, arguments: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the services that the cluster currently reports on the step's ``node``."""
+    state = context.cluster.state()
+    return tuple(service for service in context.cluster.topology.services if arguments["node"] in state.owners(service))
+
+
+@fault
+@dataclass(frozen=True)
+class NodeMaintenance(OnNode):
+    """Puts ``node`` into maintenance. The cluster stops managing the resources on it; other nodes are not affected."""
+
+    services: Annotated[tuple[str, ...], NameList(SERVICE, min_length=0), "the services that run on the node (* for all that can)"] = ("*",)
+    name: ClassVar[str] = "node-maintenance"
+    samples: ClassVar[tuple[str, ...]] = ("node={active} services=*",)
+    needs: ClassVar[tuple[str, ...]] = ("node maintenance",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is put into maintenance", services=_services_on_node),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is taken out of maintenance"),)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the maintenance of {self.node}")})
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        stack = require_ability(cluster.stack, "node maintenance")
+        unknown = sorted({*self.services} - {*cluster.topology.services, "*"})
+        if unknown:
+            raise FaultError(f"no service {', '.join(unknown)}; there are {', '.join(cluster.topology.services)}")
+        stack.node_maintenance(self.node, on=True)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        return self._wait_for_maintenance(cluster, True)
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        if isinstance(cluster.stack, MaintainsNodes):
+            cluster.stack.node_maintenance(self.node, on=False)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return self._wait_for_maintenance(cluster, False)
+
+    def _wait_for_maintenance(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
+        def matches() -> bool:
+            return any(member.name == self.node and member.maintenance is expected for member in cluster.stack.state().members)
+        cluster.poll(matches, _PROPAGATION_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} maintenance", FaultError)
+        return {"maintenance": expected}
+
+    def impact(self, topology: Topology) -> Impact:
+        """Return the impact: the node's services are unmanaged, and no others may start there."""
+        possible = [name for name in topology.services if self.node in topology.preferred_nodes(name)]
+        names = possible if "*" in self.services else self.services
+        return Impact(unfit=frozenset({self.node}), unmanaged_on=frozenset((name, self.node) for name in names))
+
+
+@fault
+@dataclass(frozen=True)
+class FencingOff(_ClusterProperty):
+    """Disables fencing in the cluster's configuration (``stonith-enabled=false``)."""
+
+    name: ClassVar[str] = "fencing-off"
+    # Excluded from chaos: without fencing no cluster can guarantee a single mount and a single writer.
+    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    needs: ClassVar[tuple[str, ...]] = ("fencing", "fencing switch")
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("fencing is switched off in the cluster's configuration"),)
+    property_name: ClassVar[str] = "stonith-enabled"
+    value: ClassVar[str] = "false"
+
+
+@fault
+@dataclass(frozen=True)
+class ManualFencing(OneShot, OnNode):
+    """Tells the member ``by`` that ``node`` is off (``stonith_admin --confirm``). The cluster treats the node as
+    fenced, whether or not it is really off.
+    """
+
+    by: Annotated[Node, "the member that receives the confirmation"]
+    name: ClassVar[str] = "manual-fencing"
+    # Excluded from chaos: confirming a node that is still on violates every invariant that fencing protects.
+    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    needs: ClassVar[tuple[str, ...]] = ("fencing by hand",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the operator tells <by> by hand that <node> is off"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        # A node that is still on learns that it was fenced, and then stops or resets.
+        return common_impacts.may_be_fenced(topology, self.node) | Impact(said_off=frozenset({self.node}))
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        command = f"echo $$ > {_CONFIRM_PID_FILE}; exec stonith_admin --confirm {shlex.quote(self.node)}"
+        cluster.stack.command(["sh", "-c", command], self.by)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        # Pacemaker's fencing history names the device "a human" and identifies the client by program and pid. The pid
+        # distinguishes this confirmation from older ones; the timestamps cannot, because they are whole seconds on the
+        # node's clock.
+        client = f"stonith_admin.{cluster.session(self.by).run(['cat', _CONFIRM_PID_FILE], within=20).out.strip()}"
+
+        def is_in_history() -> bool:
+            return any(event["target"] == self.node and event["delegate"] == "a human" and event["status"] == "success"
+                       and event["client"] == client for event in cluster.stack.state(self.by).fencing)
+        cluster.poll(is_in_history, 10, f"the fencing history of {self.by} to show that a human fenced {self.node}", FaultError)
+        return {"history": f"{self.node} fenced by a human"}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        """Do nothing, because a confirmation cannot be revoked."""
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return {}

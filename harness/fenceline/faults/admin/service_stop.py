@@ -1,0 +1,61 @@
+"""A service that the administrator stops through the cluster."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from fenceline.core.errors import FaultError
+from fenceline.faults.base import OnCluster, fault
+from fenceline.faults.claims import Claim
+from fenceline.faults.parameters import Service
+from fenceline.faults.step_text import StepText
+from fenceline.model.impact import Impact
+from fenceline.stacks.base import require_ability
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = ("Administration, services", "with the cluster's own commands", "the opposite command is run")
+
+_STOP_TIMEOUT_S = 60.0  # time until all resources of the service must have stopped
+
+
+@fault
+@dataclass(frozen=True)
+class ServiceStopped(OnCluster):
+    """Tells the cluster to stop ``service`` and everything that depends on it. It stays stopped until the fault is
+    healed.
+    """
+
+    service: Service
+    name: ClassVar[str] = "service-stopped"
+    samples: ClassVar[tuple[str, ...]] = ("service={service}",)
+    needs: ClassVar[tuple[str, ...]] = ("service switch",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is stopped by the administrator"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<service> is started by the administrator again"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact(stopped=frozenset({self.service}), disturbed=frozenset({self.service}))
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the switch of {self.service}")})
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        require_ability(cluster.stack, "service switch").switch_service(self.service, on=False)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        def is_stopped() -> bool:
+            return not any(resource.nodes for resource in cluster.stack.state().parts(self.service))
+        cluster.poll(is_stopped, _STOP_TIMEOUT_S, f"{self.service} to stop", FaultError)
+        return {"runs_on": "no node"}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        cluster.stack.switch_service(self.service, on=True)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if cluster.stack.is_switched_off(self.service):
+            raise FaultError(f"the cluster is still configured to keep {self.service} stopped")
+        return {"told_to_run": True}

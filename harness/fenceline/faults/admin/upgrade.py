@@ -1,0 +1,126 @@
+"""Upgrades of one node while the others keep running."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+from fenceline.core.errors import FaultError
+from fenceline.faults.base import OnNode, fault
+from fenceline.faults.claims import Claim, guest_claim
+from fenceline.faults.node import wait_for_boot
+from fenceline.faults.parameters import Text
+from fenceline.faults.machine.restart import Shutdown
+from fenceline.faults.step_text import StepText
+from fenceline.faults.admin.cluster_software import start_software, wait_joined
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = ("Upgrades", "by replacing the system disk, or with dpkg inside the guest", "the machine and its cluster software are started; the upgrade is not undone")
+
+_INSTALL_TIMEOUT_S = 180.0  # package scripts wait for services to move away
+
+
+@fault
+@dataclass(frozen=True)
+class Upgrade(Shutdown):
+    """Shuts ``node`` down cleanly, replaces its system with the one under ``upgrade`` in the topology, and lets it
+    rejoin. It keeps its name, addresses, keys and data disks.
+    """
+
+    name: ClassVar[str] = "upgrade"
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is upgraded"),)
+    needs: ClassVar[tuple[str, ...]] = ("upgrade",)
+    # Excluded from chaos: a node can be upgraded only once, and healing does not undo it.
+    chaos_samples: ClassVar[tuple[str, ...]] = ()
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        shutdown_evidence = super().confirm(cluster, since_ns)
+        expected_versions = cluster.upgrade(self.node)
+        cluster.power_on(self.node)
+        boot_s = wait_for_boot(cluster, self.node, since_ns)
+        session = cluster.session(self.node)
+        session.wait(cluster.boot_deadline)
+        lines = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
+        versions = dict(line.partition("=")[::2] for line in lines[:-1]) | {"kernel": lines[-1]}
+        mismatches = [f"{name} {versions.get(name, 'not installed')}" for name, version in expected_versions.items()
+                 if name not in ("image", "user-mode-linux") and versions.get(name) != version]
+        if mismatches:
+            raise FaultError(f"not confirmed: {self.node} does not run the upgraded versions: {', '.join(mismatches)}")
+        return {**shutdown_evidence, "agent_started_after_s": round(boot_s, 3), "runs": expected_versions,
+                "joined_after_s": wait_joined(cluster, (self.node,))}
+
+
+#: Repacks the installed package $1 with a higher version, and installs it as `apt-get upgrade` would: dpkg runs the
+#: package's scripts and keeps edited configuration files.
+_REINSTALL_SCRIPT = r"""
+set -e
+export DEBIAN_FRONTEND=noninteractive
+new=$(mktemp -d)
+trap 'rm -rf "$new" "$new.deb"' EXIT
+mkdir "$new/DEBIAN"
+cd /
+for part in preinst postinst prerm postrm triggers shlibs conffiles config templates; do
+    for file in "/var/lib/dpkg/info/$1.$part" "/var/lib/dpkg/info/$1:"*".$part"; do
+        [ ! -e "$file" ] || cp -p "$file" "$new/DEBIAN/$part"
+    done
+done
+dpkg-query -s "$1" | awk '/^[^ ]/ { skip = /^(Status|Conffiles):/ } /^Version:/ { $0 = $0 "+fenceline" } !skip' \
+    >"$new/DEBIAN/control"
+# not lib itself, which is a link where the package had a folder
+dpkg-query -L "$1" | sed -n 's,^/\(.*/\),\1,p' | while read -r file; do
+    if [ -h "$file" ] || [ -f "$file" ]; then cp -a --parents "$file" "$new"; fi
+done
+dpkg-deb -Znone -b "$new" "$new.deb"
+dpkg -i --force-confold "$new.deb"
+"""
+
+
+@fault
+@dataclass(frozen=True)
+class PackageUpgrade(OnNode):
+    """Upgrades ``package`` on ``node`` while the node is in service, like an unattended upgrade. The installed version
+    is repacked and reinstalled, so only the package's scripts have an effect: they may stop and start the cluster
+    software.
+    """
+
+    package: Annotated[str, Text("an installed Debian package")] = "corosync"
+    name: ClassVar[str] = "package-upgrade"
+    samples: ClassVar[tuple[str, ...]] = (
+        "node={active} package=corosync ?daemon corosync", "node={active} package=resource-agents")
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the package <package> is upgraded on <node>, which goes on meanwhile"),)
+    # Excluded from chaos: the upgrade is permanent, so the next episode would start with nodes that differ.
+    chaos_samples: ClassVar[tuple[str, ...]] = ()
+
+    def impact(self, topology: Topology) -> Impact:
+        return common_impacts.machine_left(topology, self.node) if self.package in topology.stack.base_units else Impact()
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({guest_claim("the cluster software", self.node)})
+
+    def _version(self, cluster: ClusterHandle) -> str:
+        return cluster.session(self.node).run(["dpkg-query", "-W", "-f", "${db:Status-Abbrev}${Version}", self.package],
+                                              within=20).out
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        if not re.fullmatch(r"[a-z0-9][a-z0-9.+-]+", self.package):
+            raise FaultError(f"{self.package!r} is not the name of a package")
+        cluster.session(self.node).run(["sh", "-s", self.package], within=_INSTALL_TIMEOUT_S, text=_REINSTALL_SCRIPT)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        version = self._version(cluster)
+        if not version.startswith("ii ") or not version.endswith("+fenceline"):
+            raise FaultError(f"not confirmed: {self.package} on {self.node} is {version or 'not installed'}")
+        return {"installed": version.removeprefix("ii ").strip(), "joined_after_s": wait_joined(cluster, self.targets)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        start_software(cluster, self.targets)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return {"joined_after_s": wait_joined(cluster, self.targets)}

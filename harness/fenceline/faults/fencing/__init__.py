@@ -1,0 +1,1 @@
+"""Faults of fence devices: BMCs, power distribution units and watchdogs."""

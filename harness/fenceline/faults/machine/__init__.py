@@ -1,0 +1,1 @@
+"""Faults of whole machines: power, pauses, hardware, clocks and exhausted resources."""

@@ -1,0 +1,148 @@
+"""Machines that pause briefly and resume, as during a snapshot or live migration, or on an overloaded hypervisor."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+from fenceline.core.errors import FaultError, MachineError
+from fenceline.faults.background import start_worker, stop_worker
+from fenceline.faults.base import TimeLimited, fault, is_event, wait_for_event
+from fenceline.faults.claims import Claim, power_claim
+from fenceline.faults.node import MachineFault, confirm_silent, switch_on
+from fenceline.faults.parameters import Seconds
+from fenceline.faults.step_text import StepText
+from fenceline.machines.protocol import Power
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = (
+    "Node, temporary pauses", "from outside, through the machine driver",
+    "the machine is resumed, or switched on if it was fenced")
+
+_POLL_INTERVAL_S = 0.01
+_LONG_PAUSE_S = 1.5  # a shorter pause can only be confirmed afterwards, by the gap between the agent's ticks
+_TICK_INTERVAL_S = 0.25
+_TICK_LATENCY_S = 1.0  # time that a tick may take from the guest to the event log
+
+
+@dataclass(frozen=True)
+class _Pause(MachineFault):
+    """Base class of faults that pause a node's CPUs for ``seconds`` at a time."""
+
+    def _resume(self, cluster: ClusterHandle) -> None:
+        machine = cluster.machine(self.node)
+        if machine.power() is Power.PAUSED:
+            with contextlib.suppress(MachineError):  # the node has just been fenced
+                machine.resume()
+
+    def _longest_gap_s(self, cluster: ClusterHandle, since_ns: int) -> float:
+        """Return the longest gap in seconds since ``since_ns`` between the agent's ticks, or between a pause and a
+        tick.
+        """
+        ticks = [event.t_ns for event in cluster.log.events() if event.kind in ("tick", "power.paused")
+                 and event.node == self.node and event.t_ns >= since_ns]
+        return max(((after - before) / 1e9 for before, after in zip(ticks, ticks[1:], strict=False)), default=0.0)
+
+    def _confirm_past_pause(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        """Wait until the guest resumes, and return evidence that it did not run for ``seconds``.
+
+        Raises:
+            FaultError: If its agent ticked during that time.
+        """
+        wait_for_event(cluster, is_event("power.resumed", self.node), self.seconds + 5, f"{self.node} to resume", since_ns)
+        min_gap_s = self.seconds - _TICK_INTERVAL_S / 2
+        with contextlib.suppress(FaultError):
+            cluster.poll(lambda: self._longest_gap_s(cluster, since_ns) >= min_gap_s, _TICK_LATENCY_S, "the gap in its ticks", FaultError)
+        gap = self._longest_gap_s(cluster, since_ns)
+        if gap < min_gap_s:
+            raise FaultError(f"not confirmed: {self.node}'s agent was silent for {gap:.2f} s at most, not for "
+                             f"{self.seconds:g} s")
+        return {"agent": f"silent for {gap:.2f} s"}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        try:
+            stop_worker(cluster, self)
+        finally:
+            self._resume(cluster)
+            switch_on(cluster, self.node)  # it may have been fenced while it was paused
+
+    def impact(self, topology: Topology) -> Impact:
+        """Return the impact: a long pause may get the node fenced. Power events record the pause itself."""
+        return common_impacts.node_paused(topology, self.node, self.seconds)
+
+
+@fault
+@dataclass(frozen=True)
+class Stun(TimeLimited, _Pause):
+    """Pauses the CPUs of ``node`` for ``seconds`` and then resumes them, as during a snapshot or a live migration."""
+
+    seconds: Annotated[float, Seconds(0.5, 600), "duration of the pause"] = 5.0
+    name: ClassVar[str] = "stun"
+    samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=700ms", "node={active} seconds=5s")
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs for <seconds>"),)
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        cluster.machine(self.node).pause()
+        resume_at = cluster.clock.now() + self.seconds
+
+        def resume_when_due() -> bool:
+            if cluster.clock.now() < resume_at:
+                return True
+            self._resume(cluster)
+            return False
+        start_worker(cluster, self, resume_when_due, _POLL_INTERVAL_S)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
+        if self.seconds < _LONG_PAUSE_S:
+            return self._confirm_past_pause(cluster, since_ns)
+        confirm_silent(cluster, self.node, 0.6)
+        return {"agent": "silent for 0.6 s"}
+
+
+@fault
+@dataclass(frozen=True)
+class RepeatedStun(_Pause):
+    """Repeatedly pauses the CPUs of ``node`` for ``seconds`` and lets them run for ``up``, like a backup that takes one
+    snapshot after another.
+    """
+
+    seconds: Annotated[float, Seconds(0.5, 60), "duration of each pause"] = 0.7
+    up: Annotated[float, Seconds(0.5, 600), "running time between two pauses"] = 5.0
+    name: ClassVar[str] = "stun-again"
+    samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=700ms",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs for <seconds> and runs for <up>, again and again"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs no more"),)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        # A restart does not end this fault: a fenced node is paused again once it is back on.
+        return frozenset({replace(power_claim(self.node), machine=None)})
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        machine = cluster.machine(self.node)
+        machine.pause()
+        next_at = [cluster.clock.now() + self.seconds]
+
+        def toggle_when_due() -> None:
+            if cluster.clock.now() < next_at[0]:
+                return
+            if machine.power() is Power.PAUSED:
+                self._resume(cluster)
+                next_at[0] = cluster.clock.now() + self.up
+            elif machine.power() is Power.ON:
+                with contextlib.suppress(MachineError):  # the node has just been fenced
+                    machine.pause()
+                next_at[0] = cluster.clock.now() + self.seconds
+            # A node that is off is left alone until it is switched on.
+        start_worker(cluster, self, toggle_when_due, _POLL_INTERVAL_S)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        wait_for_event(cluster, is_event("power.paused", self.node), 5, f"{self.node} to be paused", since_ns)
+        return self._confirm_past_pause(cluster, since_ns)

@@ -1,0 +1,1 @@
+"""Network faults: cables, partitions, packet damage, firewalls, addresses and DNS."""

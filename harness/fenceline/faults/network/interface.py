@@ -1,0 +1,75 @@
+"""A network interface that is taken down inside the guest, as by a script or an update. The cable stays plugged in."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+from fenceline.core.errors import FaultError
+from fenceline.faults.base import fault
+from fenceline.faults.claims import Claim, guest_claim
+from fenceline.faults.network.cables import NetworkCut
+from fenceline.faults.node import prepare_for_heal
+from fenceline.faults.parameters import Choice
+from fenceline.faults.step_text import StepText
+from fenceline.model.addressing import address, device
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = (
+    "Network, interfaces", "inside the guest, with ip link",
+    "the interface is brought up with its address; a fenced node boots with it up")
+
+
+@fault
+@dataclass(frozen=True)
+class InterfaceDown(NetworkCut):
+    """Takes down the interfaces of ``node`` in ``networks`` inside the guest. With ``addresses=gone``, their addresses
+    are removed too, as ``ifdown`` does.
+    """
+
+    addresses: Annotated[str, Choice(("kept", "gone")), "what happens to the addresses"] = "kept"
+    name: ClassVar[str] = "interface-down"
+    samples: ClassVar[tuple[str, ...]] = (
+        "node={active} networks={heartbeat-nets}",
+        "node={active} networks={service-net}",
+    )
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the interface of <node> in the <networks> is taken down"),
+        StepText("the interface of <node> in the <networks> is taken down, and its addresses with it", addresses="gone"),
+    )
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the interface of <node> in the <networks> is brought up again"),)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset(guest_claim(f"the interface in {network}", self.node) for network in self.networks)
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        networks = self.checked_networks(cluster)
+        management = [network for network in networks if cluster.topology.networks[network].role == "management"]
+        if management:
+            raise FaultError(f"the interface of {self.node} in {', '.join(management)} can't be taken down: the command that heals it needs the management network")
+        for network in networks:
+            interface = device(cluster.topology, self.node, network)
+            flush = f"; ip addr flush dev {interface}" if self.addresses == "gone" else ""
+            cluster.session(self.node).run(f"ip link set dev {interface} down{flush}", within=20)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        unplugged = [network for network in self.networks if not cluster.machine(self.node).link(network).is_up()]
+        if unplugged:
+            raise FaultError(f"not confirmed: the cable of {self.node} in {', '.join(unplugged)} is unplugged")
+        return {"cable": "in", **super().confirm(cluster, since_ns)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        if self.node not in cluster.topology.nodes or not prepare_for_heal(cluster, self.node):
+            return  # a fenced node boots with its interfaces up
+        connected = cluster.topology.networks_of(self.node)
+        for network in self.networks:
+            if network in connected:
+                interface = device(cluster.topology, self.node, network)
+                cidr = f"{address(cluster.topology, self.node, network)}/" \
+                      f"{cluster.topology.networks[network].subnet.prefixlen}"
+                cluster.session(self.node).run(f"ip link set dev {interface} up; ip addr replace {cidr} dev {interface}",
+                                               within=cluster.boot_deadline)

@@ -1,0 +1,267 @@
+"""Rate limits (tbf) and selective packet drops, injected in the fabric. See ``netem`` for other packet faults."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+from fenceline.core.errors import FaultError, FencelineError
+from fenceline.faults.base import OnCluster, OnNode, fault
+from fenceline.faults.network.bridge_rule import BridgeRule
+from fenceline.faults.claims import Claim
+from fenceline.faults.network.cables import PacketDrop, running_in
+from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
+from fenceline.faults.step_text import StepText
+from fenceline.guest.ping import parse_ping, ping_command
+from fenceline.machines.network.packets import Drop, Packets, Shaping
+from fenceline.model import common_impacts, packet_impacts
+from fenceline.model.addressing import address
+from fenceline.model.impact import Impact
+from fenceline.stacks.capabilities import missing_capabilities_reason
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = ("Network, packets", "from outside, in the fabric", "the queueing discipline or the rules are deleted")
+
+#: A rate limit is confirmed by flooding the interface for as long as this many bytes take, within these bounds. The
+#: flood must be short because it blocks heartbeats: a full second caused a token timeout.
+_FLOOD_BYTES, _MIN_FLOOD_S, _MAX_FLOOD_S = 40_000, 0.25, 1.0
+_FLOOD_ATTEMPTS = 3  # a busy host may fail to send fast enough
+_ARP_TIMEOUT_S = 0.5
+
+
+@dataclass(frozen=True)
+class NodeTraffic(OnNode):
+    """Base class of faults that add a queueing discipline for the interface of ``node`` in ``network``."""
+
+    network: Annotated[Network, "a network of the node"]
+    _discipline: ClassVar[str]
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        # An interface and its switch port can each have only one root discipline.
+        return frozenset({Claim(f"the queue of {self.node} in {self.network}")})
+
+    def _check_connected(self, cluster: ClusterHandle) -> None:
+        connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
+        if self.network not in connected:
+            raise FaultError(f"{self.node} is not connected to {self.network!r}; its networks are {', '.join(connected)}")
+
+    def _is_shaped(self, cluster: ClusterHandle) -> bool:
+        """Return whether the discipline is on the switch port."""
+        return cluster.fabric.is_shaped(self.node, self.network, self._discipline)
+
+
+@fault
+@dataclass(frozen=True)
+class RateLimit(NodeTraffic):
+    """Limits the traffic that ``node`` receives in ``network`` to ``kbit`` kbit/s. Excess packets are queued, and then
+    dropped.
+    """
+
+    kbit: Annotated[float, Number(10, 20000, "kbit/s", above=True)] = 1000.0
+    name: ClassVar[str] = "rate-limit"
+    _discipline: ClassVar[str] = "tbf"
+    samples: ClassVar[tuple[str, ...]] = (
+        "node={active} network={heartbeat-net} kbit=1000",
+        "node={active} network={heartbeat-net} kbit=50",
+        "node={active} network={storage-net} kbit=1000",
+        "node={active} network={service-net} kbit=100",
+    )
+    needs: ClassVar[tuple[str, ...]] = ("program tc",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> receives at most <kbit> kbit/s on the <network>"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        return packet_impacts.rate_limited(topology, self.network, self.node, self.kbit)
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        self._check_connected(cluster)
+        cluster.fabric.shape(self.node, self.network, Shaping(rate=self.kbit))
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        allowed = self._rate * self._flood_s
+        sent, passed = self._flood(cluster)
+        if sent < 1.5 * allowed or passed > 1.2 * allowed + 10_000 or not passed:
+            raise FaultError(f"not confirmed: {passed} of {sent} bytes passed in {self._flood_s:.2g} s, at most "
+                             f"{allowed:.0f} should")
+        return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
+
+    @property
+    def _rate(self) -> float:
+        """The limit in bytes per second."""
+        return self.kbit * 1000 / 8
+
+    @property
+    def _flood_s(self) -> float:
+        return min(_MAX_FLOOD_S, max(_MIN_FLOOD_S, _FLOOD_BYTES / self._rate))
+
+    def _flood(self, cluster: ClusterHandle) -> tuple[int, int]:
+        """Send at twice the limit for ``_flood_s`` seconds, and return the bytes sent and the bytes that passed."""
+        rate = 2 * self._rate + 10_000
+        for _ in range(_FLOOD_ATTEMPTS):
+            sent, passed = cluster.fabric.flood(self.node, self.network, rate, self._flood_s,
+                                                size=min(1000, int(self._rate / 4)))
+            if sent >= 1.5 * self._rate * self._flood_s:
+                break
+        return sent, passed
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        cluster.fabric.unshape(self.node, self.network, self._discipline)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        sent, passed = self._flood(cluster)
+        if passed < 0.9 * sent:
+            raise FaultError(f"{self.node} still receives {passed} of {sent} bytes only on {self.network}")
+        return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
+
+
+#: Packet filters by protocol, with the IANA or default ports. A stack may override its own port.
+KINDS = {
+    "totem": Packets("udp", ((5404, 5408),)),
+    "arp": Packets("arp"),
+    "iscsi": Packets("tcp", ((3260, 3260),)),
+    "nfs": Packets("tcp", ((2049, 2049),)),
+    "ipmi": Packets("udp", ((623, 623),)),
+    # match the replies, because the harness's clients are not machines
+    "http": Packets("tcp", ((80, 80),), sender=True),
+    "drbd": Packets("tcp", ((7788, 7799),)),
+    "vrrp": Packets("vrrp"),
+    "heartbeat": Packets("udp", ((694, 694),)),
+}
+
+
+@fault
+@dataclass(frozen=True)
+class PacketKindDrop(PacketDrop):
+    """Drops ``percent`` of the packets of one protocol (``kind``) that machines send into ``network``. Other packets
+    pass.
+    """
+
+    percent: Annotated[float, Percent(), "share of the packets"] = 100.0
+    kind: Annotated[str, Choice(tuple(KINDS)), "the protocol"] = "totem"
+    name: ClassVar[str] = "packet-kind-drop"
+    samples: ClassVar[tuple[str, ...]] = (
+        "network={heartbeat-net} kind=totem percent=1",
+        "network={heartbeat-net} kind=totem",
+        "network={storage-net} kind=totem",
+        "network={heartbeat-net} kind=heartbeat",
+        "network={heartbeat-net} kind=vrrp",
+        "network={service-net} kind=arp percent=10",
+        "network={service-net} kind=arp",
+        "network={storage-net} kind=iscsi",
+        "network={storage-net} kind=nfs",
+        "network={management-net} kind=ipmi",
+        "network={management-net} kind=ipmi percent=10",
+        "network={service-net} kind=http",
+        "network={storage-net} kind=drbd",
+    )
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <kind:totem|arp|iscsi|nfs|ipmi|http|drbd|vrrp|heartbeat> packets on the <network> are dropped"),
+    )
+    needs: ClassVar[tuple[str, ...]] = ("packets {kind}",)
+
+    def impact(self, topology: Topology) -> Impact:
+        return packet_impacts.traffic_lost(topology, self.network, self.kind, self.percent)
+
+    def _packet_filter(self, topology: Topology) -> Packets:
+        stack = topology.stack
+        if self.kind == stack.packets and stack.packets_port is not None:
+            return replace(KINDS[self.kind], ports=((stack.packets_port, stack.packets_port),))
+        return KINDS[self.kind]
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        reason = missing_capabilities_reason(cluster.topology, [f"packets {self.kind}"])
+        if reason:
+            raise FaultError(reason)
+        super().inject(cluster)
+
+    @property
+    def _min_packets(self) -> int:
+        # Senders soon give up if all their packets are dropped.
+        return 5 if self.percent == 100 else super()._min_packets
+
+    def _make_traffic(self, cluster: ClusterHandle) -> None:
+        """Do nothing, because pings match none of the protocols."""
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        if self.kind == "arp":
+            self._provoke_arp(cluster)
+        return super().confirm(cluster, since_ns)
+
+    def _provoke_arp(self, cluster: ClusterHandle) -> None:
+        # Nodes with a warm ARP cache rarely send ARP, so make them answer our requests.
+        for node in cluster.topology.nodes:
+            if self.network in cluster.topology.networks_of(node):
+                try:
+                    has_answered = cluster.fabric.answers_arp(node, self.network, _ARP_TIMEOUT_S)
+                except FencelineError as error:
+                    raise FaultError(f"not confirmed: {error.message}") from error
+                if has_answered and self.percent == 100:
+                    raise FaultError(f"not confirmed: {node} still answers ARP on {self.network}")
+
+
+@fault
+@dataclass(frozen=True)
+class PacketSizeDrop(BridgeRule, OnCluster):
+    """Silently drops the packets larger than ``size`` bytes that machines send into ``network``, like a path MTU black
+    hole.
+    """
+
+    network: Network
+    size: Annotated[int, Count(600, 1400, "bytes"), "largest packet that passes, including the IP header (Ethernet allows 1500)"] = 1000
+    name: ClassVar[str] = "packet-size-drop"
+    samples: ClassVar[tuple[str, ...]] = (
+        "network={heartbeat-net} size=1000",
+        "network={storage-net} size=1000",
+        "network={service-net} size=1000",
+    )
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("packets of more than <size> bytes are lost on the <network>"),)
+
+    @property
+    def _table(self) -> str:
+        return f"fl_size_{self.network.replace('-', '_')}"
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        if self.network not in cluster.topology.networks:
+            raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
+        cards = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
+        cluster.fabric.drop_packets(self._table, [Drop(Packets(above=self.size), cards)])
+
+    def _pings(self, cluster: ClusterHandle) -> tuple[str, int, int]:
+        """Send small and large pings. Return a description, and the number of replies to each size."""
+        running = running_in(cluster, self.network)
+        if len(running) < 2:
+            raise FaultError(f"not confirmed: no other machine is running on {self.network} to ping")
+        source, destination = running[:2]
+        replies = []
+        # The ICMP and IP headers take 28 bytes. "-M do" forbids fragmentation.
+        for size in (56, self.size - 28 + 72):
+            command = [*ping_command(str(address(cluster.topology, destination, self.network)), 5, 0.2), "-M", "do", "-s",
+                       str(size)]
+            try:
+                replies.append(parse_ping(cluster.session(source).run(command, within=30, check=False).out).received)
+            except ValueError as error:
+                raise FaultError(f"not confirmed: {error}") from error
+        return f"{source} pinged {destination}", *replies
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        description, small, big = self._pings(cluster)
+        if not small or big:
+            raise FaultError(f"not confirmed: {description}: of 5 small packets {small} came back, of 5 big ones {big}")
+        return {"pings": description, "small": f"{small} of 5", "big": f"{big} of 5"}
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
+            raise FaultError(f"the rule on {self.network} is still there")
+        return {"rule": "gone"}
+
+    def impact(self, topology: Topology) -> Impact:
+        # Corosync cannot form a membership without large packets, and disks cannot be read or written. All other
+        # traffic, including that of clients and fence devices, uses small packets. The exception is NFS clients.
+        affected_roles = ("heartbeat", "storage") if topology.stack.on_corosync else ("storage",)
+        if self.network not in topology.networks or topology.networks[self.network].role not in affected_roles:
+            return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.client
+                                          and self.network in topology.networks_with("service")))
+        return common_impacts.links_lost(topology, common_impacts.links_of(topology, self.network))

@@ -1,0 +1,1 @@
+"""Faults of processes: killed or hung daemons, and failing resource agents."""

@@ -1,0 +1,193 @@
+"""CPU overload and killed processes, injected inside the guest."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+
+from fenceline.core.errors import FaultError, FencelineError
+from fenceline.faults.base import TimeLimited, OnNode, fault, is_event, wait_for_event
+from fenceline.faults.claims import Claim, OneShot, guest_claim
+from fenceline.faults.node import MachineFault, confirm_silent, prepare_for_heal, wait_until_reachable, wait_for_tick, lost_power_since
+from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
+from fenceline.faults.process.hang import process_ages, daemon_process, service_daemon, signal_service
+from fenceline.faults.step_text import StepText, serving_node
+from fenceline.machines.protocol import Power
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = ("Process and CPU", "inside the guest", "the fault ends by itself, or the cluster repairs it")
+
+# Sets the CPU time that the kernel reserves for tasks that are not real-time (5 % by default). Some kernels lack this
+# file, or do not allow writing to it.
+_RT_LIMIT = "/proc/sys/kernel/sched_rt_runtime_us"
+_CHILD_EXIT_TIMEOUT_S = 3.0  # time that the children of a killed process may take to exit
+
+
+@fault
+@dataclass(frozen=True)
+class CpuOverload(TimeLimited, MachineFault):
+    """Runs a real-time load on ``node`` for ``seconds``. It starves all other processes, including the cluster's
+    heartbeats.
+
+    The load runs at SCHED_FIFO 99, which Corosync's SCHED_RR 99 cannot preempt, and the kernel's 5 % reserve for other
+    tasks is disabled. It must end by itself, because no command can reach the node meanwhile.
+    """
+
+    seconds: Annotated[float, Seconds(1, 600), "duration of the load"] = 20.0
+    name: ClassVar[str] = "cpu-overload"
+    samples: ClassVar[tuple[str, ...]] = ("node={active}", "node={storage-host}")
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the CPU of <node> is overloaded for <seconds>"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        return common_impacts.node_starved(topology, self.node)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({guest_claim("the load", self.node)})
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        # Delay the start briefly, so that this command can still return.
+        cluster.session(self.node).run(
+            f"[ ! -w {_RT_LIMIT} ] || echo -1 > {_RT_LIMIT}; "
+            f"(sleep 0.3; exec chrt -f 99 stress-ng --cpu $(nproc) --cpu-method loop --timeout {self.seconds:.0f}s "
+            "--quiet) </dev/null >/dev/null 2>&1 &", within=10)
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        confirm_silent(cluster, self.node, 0.8)
+        if cluster.machine(self.node).power() is Power.PAUSED:
+            raise FaultError(f"not confirmed: {self.node} is paused, not overloaded")
+        return {"agent": "not scheduled for 0.8 s"}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        if cluster.machine(self.node).power() is Power.OFF:
+            cluster.power_on(self.node)
+        else:
+            wait_for_tick(cluster, self.node, self.seconds + 30)
+            cluster.session(self.node).run(
+                f"[ \"$(cat {_RT_LIMIT} 2>/dev/null)\" != -1 ] || echo 950000 > {_RT_LIMIT}", within=30)
+
+
+@fault
+@dataclass(frozen=True)
+class DaemonKill(OneShot, OnNode):
+    """Kills the cluster daemon ``daemon`` on ``node`` with SIGKILL: either its main process or all its processes.
+
+    The difference matters because child processes can clean up after the main process dies. Those of keepalived remove
+    the VIP.
+    """
+
+    daemon: Daemon
+    processes: Annotated[str, Choice(("main", "all")), "which processes are killed"] = "main"
+    name: ClassVar[str] = "daemon-kill"
+    samples: ClassVar[tuple[str, ...]] = (
+        "node={active} daemon=corosync",
+        "node={active} daemon=pacemakerd",
+        "node={active} daemon=heartbeat",
+        "node={active} daemon=keepalived processes=all",
+        "node={active} daemon=haproxy",
+        "node={active} daemon=ipfail",
+        "node={active} daemon=sbd",
+    )
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the daemon <daemon> is killed on <node>"),
+        StepText("all processes of the daemon <daemon> are killed on <node>", processes="all"),
+    )
+    needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
+
+    def impact(self, topology: Topology) -> Impact:
+        return common_impacts.daemon_failed(topology, self.node, self.daemon)
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        process = daemon_process(cluster, self.daemon)
+        oldest_only = "-o " if self.processes == "main" else ""  # the oldest process is the parent of the others
+        # Stop all processes first, so that none can react to the death of another. Go from the youngest to the oldest,
+        # because systemd sends SIGTERM and SIGCONT to the others when the main process ends. A respawned daemon cannot
+        # get the old pid within this one command.
+        result = cluster.session(self.node).run(
+            f"p=$(pgrep {oldest_only}-x {process} | sort -rn) && [ -n \"$p\" ] || exit 3; kill -STOP $p; "
+            "kill -KILL $p || exit 4; "
+            "for i in 1 2 3 4 5 6 7 8 9; do for q in $p; do [ ! -d /proc/$q ] || { sleep 0.05; continue 2; }; done; "
+            "echo gone $p; exit 0; done; exit 5",
+            within=15, check=False)
+        if not result.out.startswith("gone") and result.status != -1:
+            raise FaultError({3: f"{self.daemon} does not run on {self.node}"}.get(
+                result.status, f"{self.daemon} on {self.node} survives SIGKILL ({result.status})"))
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        process = daemon_process(cluster, self.daemon)
+        ages: list[int] = []
+
+        def is_gone() -> bool:
+            ages[:] = process_ages(cluster, self.node, process)
+            return not any(age > (cluster.clock.now_ns() - since_ns) / 1e9 + 1 for age in ages)
+        try:
+            cluster.poll(is_gone, _CHILD_EXIT_TIMEOUT_S, f"every {self.daemon} on {self.node} that is older than the fault to end",
+                         FaultError)
+        except FaultError as error:
+            raise FaultError(f"not confirmed: {error.message}") from error
+        except FencelineError:
+            # The node was fenced meanwhile. If it is merely unreachable, the result is unknown.
+            if not lost_power_since(cluster, self.node, since_ns):
+                raise
+            return {"process": f"gone with {self.node}"}
+        return {"process": "respawned" if ages else "gone"}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        if prepare_for_heal(cluster, self.node):
+            cluster.stack.start_daemon(self.node, self.daemon)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        waited = wait_until_reachable(cluster, self.node)
+        process = daemon_process(cluster, self.daemon)
+        waited += cluster.poll(lambda: cluster.session(self.node).run(["pgrep", "-x", process], within=15,
+                                                                      check=False).ok,
+                               cluster.boot_deadline, f"{self.daemon} to run on {self.node}", FaultError)
+        return {"waited_s": round(waited, 3)}
+
+
+@fault
+@dataclass(frozen=True)
+class ServiceKill(OneShot, OnNode):
+    """Kills the application of ``service`` with SIGKILL on ``node``, which must be running it. For a kernel NFS server,
+    its threads are stopped instead.
+    """
+
+    service: Service
+    name: ClassVar[str] = "service-kill"
+    on_serving_node: ClassVar[bool | None] = True
+    needs: ClassVar[tuple[str, ...]] = ("process {service}",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the process of <service> is killed", node=serving_node),)
+
+    def impact(self, topology: Topology) -> Impact:
+        return Impact(disturbed=frozenset({self.service}))
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        daemon = service_daemon(cluster, self.service)
+        if not daemon.kill_command:
+            signal_service(cluster, self.node, self.service, "SIGSTOP", "SIGKILL")
+        elif not cluster.session(self.node).run(daemon.kill_command, within=15, check=False).ok:
+            raise FaultError(f"no {daemon.name} runs on {self.node}")
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        port = cluster.topology.services[self.service].daemon.port
+        try:
+            waited = wait_for_event(cluster, is_event("listen", self.node, port=port, present=False), 3,
+                              f"port {port} of {self.node} to close", since_ns)
+        except FaultError as error:
+            raise FaultError(f"{error.message} (it may have restarted too quickly to be observed)") from error
+        return {"port": port, "closed_after_s": round(waited, 3)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        """Restart the application if the stack only moves addresses. Other stacks restart it themselves."""
+        if cluster.topology.stack.moves_addresses_only and prepare_for_heal(cluster, self.node):
+            cluster.stack.start_daemon(self.node, service_daemon(cluster, self.service).name)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        return {"healed_by": "its start" if cluster.topology.stack.moves_addresses_only else "the cluster"}
+
+

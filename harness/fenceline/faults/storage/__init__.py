@@ -1,0 +1,1 @@
+"""Storage faults: iSCSI, the disk behind a LUN, reservations, DRBD and NFS."""

@@ -1,0 +1,284 @@
+"""Faults of DRBD: a cut replication link, a forced split brain, a failing disk and a full resync.
+
+Each is confirmed by DRBD's event stream in the guest, not by the command that injected it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from fenceline.core.errors import FaultError, FencelineError
+from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_event
+from fenceline.faults.network.bridge_rule import BridgeRule
+from fenceline.faults.claims import Claim, OneShot, guest_claim
+from fenceline.faults.node import is_up_after_boot
+from fenceline.faults.parameters import DrbdResource
+from fenceline.faults.step_text import StepText
+from fenceline.judge.invariants.drbd_replicas import SPLIT_BRAIN
+from fenceline.machines.network.packets import Drop, Packets
+from fenceline.model import common_impacts
+from fenceline.model.impact import Impact
+from fenceline.storage.drbd import resources as drbd
+from fenceline.storage.drbd.kind import DrbdKind
+from fenceline.storage.drbd.model import Drbd
+
+if TYPE_CHECKING:
+    from fenceline.faults.cluster_handle import ClusterHandle
+    from fenceline.model.topology import Topology
+
+#: This module's section of the fault reference: title, how the faults are injected, how they are healed.
+FAMILY = (
+    "DRBD", "with DRBD's own commands and fault injection; a link cut in the fabric",
+    "the rule is deleted, the disk is reattached or the split brain is resolved; DRBD then resynchronises")
+
+_NOTICE_MARGIN_S = 10.0  # added to DRBD's own timeouts when waiting for a state change
+_SYNC_MARGIN_S = 120.0  # added to the time that the resync itself takes
+#: Bits of enable_faults (drbd_int.h): reads and writes of data, metadata and resync.
+_ALL_IO = 0b111111
+_MODULE_PARAMETERS = "/sys/module/drbd/parameters"
+
+
+def resource_settings(cluster: ClusterHandle, resource: str) -> Drbd:
+    """Return the settings of a DRBD resource.
+
+    Raises:
+        FaultError: If there is no such resource.
+    """
+    names = [candidate.name for candidate in cluster.topology.storage.drbd]
+    if resource not in names:
+        raise FaultError(f"no DRBD resource {resource!r} in {cluster.topology.name}; there are "
+                         f"{', '.join(names) or 'none'}")
+    return drbd.resource(cluster.topology, resource)
+
+
+def configured_nodes(cluster: ClusterHandle, resource: str) -> list[str]:
+    """Return the running nodes on which a DRBD resource is configured."""
+    return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)
+            and cluster.agents.drbd_of(node, resource).get("role", "Unconfigured") != "Unconfigured"]
+
+
+def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
+    """Return whether both nodes report that they are connected, up to date and without out-of-sync blocks."""
+    states = [cluster.agents.drbd_of(node, resource) for node in cluster.topology.cluster_nodes
+              if cluster.is_running(node)]
+    return len(states) == 2 and all(
+        state.get("connection") == "Connected" and state.get("disk") == state.get("peer_disk") == "UpToDate"
+        and state.get("kib") == 0 for state in states)
+
+
+def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:
+    """Resolve a split brain by discarding the victim's changes (DRBD User's Guide, "Manual split brain recovery").
+
+    Raises:
+        FaultError: If the victim is primary. Whatever uses its disk must be stopped first.
+    """
+    role = cluster.agents.drbd_of(victim, resource).get("role")
+    if role == "Primary":
+        raise FaultError(f"{victim} is primary of {resource}: its changes can't be discarded while the disk is in use")
+    survivor = next(node for node in cluster.topology.cluster_nodes if node != victim)
+    cluster.session(victim).run(
+        f"drbdadm disconnect {resource}; drbdadm secondary {resource} && "
+        f"drbdadm connect --discard-my-data {resource}", within=30)
+    # A node that is already waiting for a connection would refuse the command.
+    cluster.session(survivor).run(
+        f"case $(drbdadm cstate {resource}) in StandAlone) drbdadm connect {resource};; esac", within=30)
+
+
+@fault
+@dataclass(frozen=True)
+class DrbdLinkCut(BridgeRule, OnCluster):
+    """Cuts the replication link of the DRBD ``resource``. Other traffic on that network passes."""
+
+    resource: DrbdResource
+    name: ClassVar[str] = "drbd-link-cut"
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the replication link of <resource> is cut",
+             given="the replication link of <resource> is cut"),
+    )
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the replication link of <resource> is restored"),)
+
+    @property
+    def _table(self) -> str:
+        return f"fl_drbd_{self.resource.replace('-', '_')}"
+
+    def impact(self, topology: Topology) -> Impact:
+        return DrbdKind().replication_lost(topology, self.resource)
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        resource_settings(cluster, self.resource)
+        topology, fabric = cluster.topology, cluster.fabric
+        network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
+        cards = [(node, network) for node in topology.cluster_nodes]
+        fabric.drop_packets(self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)])
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        config = resource_settings(cluster, self.resource)
+        nodes = configured_nodes(cluster, self.resource)
+
+        def is_cut() -> bool:
+            return all(cluster.agents.drbd_of(node, self.resource).get("connection") != "Connected" for node in nodes)
+        waited = cluster.poll(is_cut, config.ping_int + config.timeout + _NOTICE_MARGIN_S,
+                              f"DRBD on {', '.join(nodes)} to miss its peer", FaultError)
+        return {"connections": {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes},
+                "waited_s": round(waited, 3)}
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        if self._has_rules(cluster):
+            raise FaultError(f"the rule that cuts the link of {self.resource} is still there")
+        config = resource_settings(cluster, self.resource)
+
+        def connections() -> list[str]:
+            return [cluster.agents.drbd_of(node, self.resource).get("connection")
+                    for node in configured_nodes(cluster, self.resource)]
+
+        def have_reconnected() -> bool:
+            # After a split brain the replicas connect and then go StandAlone, although the link works.
+            states = connections()
+            return len(states) < 2 or "StandAlone" in states or all(state == "Connected" for state in states)
+        waited = cluster.poll(have_reconnected, 2 * config.connect_int + config.timeout + _NOTICE_MARGIN_S,
+                              f"the replicas of {self.resource} to reconnect", FaultError)
+        return {"connections": connections(), "waited_s": round(waited, 3)}
+
+
+def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
+    return Impact(unfit_for=frozenset((service, node) for service in common_impacts.services_on(topology, resource)))
+
+
+@dataclass(frozen=True)
+class _ReplicaFault(OnNode):
+    resource: DrbdResource
+
+    def _run(self, cluster: ClusterHandle, command: str) -> None:
+        cluster.session(self.node).run(command, within=30)
+
+    def _wait_for_disk_state(self, cluster: ClusterHandle, states: tuple[str, ...], since_ns: int) -> float:
+        return wait_for_event(cluster, lambda event: (
+            event.kind == "drbd.disk" and event.node == self.node and event.data["resource"] == self.resource
+            and event.data["disk"] in states), 20, f"{self.node}'s disk of {self.resource} to be "
+            f"{' or '.join(states)}", since_ns)
+
+    def heal_timeout_s(self, cluster: ClusterHandle) -> float:
+        config = resource_settings(cluster, self.resource)
+        return _SYNC_MARGIN_S + config.max_resync_s(config.size)
+
+    def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
+        waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), self.heal_timeout_s(cluster),
+                              f"both replicas of {self.resource} to be the same", FaultError)
+        return {"disks": "UpToDate", "waited_s": round(waited, 3)}
+
+
+@fault
+@dataclass(frozen=True)
+class DrbdSplitBrain(_ReplicaFault):
+    """Forces a split brain of the DRBD ``resource``: the secondary ``node`` is disconnected, briefly promoted, and
+    reconnected with diverged data.
+
+    The other node must be primary and receive writes meanwhile. Healing discards the changes of ``node``.
+    """
+
+    name: ClassVar[str] = "drbd-split-brain"
+    # Excluded from chaos: healing discards one side of the split brain, which may include acknowledged records.
+    chaos_samples: ClassVar[tuple[str, ...]] = ()
+    samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("a split brain of <resource> is forced on <node>"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        # The primary keeps running, and the disconnected peer still has a disk that can be promoted.
+        return Impact()
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({Claim(f"the histories of {self.resource}")})
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        resource_settings(cluster, self.resource)
+        if cluster.agents.drbd_of(self.node, self.resource).get("role") != "Secondary":
+            raise FaultError(f"{self.node} is not secondary of {self.resource}")
+        other = next(node for node in cluster.topology.cluster_nodes if node != self.node)
+        self._run(cluster, f"drbdadm disconnect {self.resource} && drbdadm primary {self.resource}")
+        try:
+            # The primary starts a new data generation with its next write.
+            cluster.poll(lambda: cluster.agents.drbd_of(other, self.resource).get("kib", 0) > 0, 20,
+                         f"{other} to write to {self.resource} without its peer", FaultError)
+        finally:
+            self._run(cluster, f"drbdadm secondary {self.resource}; drbdadm connect {self.resource}")
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        config = resource_settings(cluster, self.resource)
+        waited = wait_for_event(cluster, lambda event: (
+            event.kind == "drbd.helper" and event.data["resource"] == self.resource
+            and event.data["helper"] in SPLIT_BRAIN), 2 * config.connect_int + _NOTICE_MARGIN_S,
+            f"DRBD to report a split brain of {self.resource}", since_ns)
+        return {"told": "split brain", "waited_s": round(waited, 3)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        if cluster.is_running(self.node) and not is_in_sync(cluster, self.resource):
+            repair_split_brain(cluster, self.resource, self.node)
+
+
+@fault
+@dataclass(frozen=True)
+class DrbdDiskFailure(_ReplicaFault):
+    """Makes every read and write fail on the backing disk of the DRBD ``resource`` on ``node``."""
+
+    name: ClassVar[str] = "drbd-disk-failure"
+    samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <resource> on <node> fails"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the disk of <resource> on <node> is replaced"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        # A diskless primary continues with its peer's disk, so only the ability to fail over is lost.
+        return _without_replica(topology, self.node, self.resource)
+
+    def claims(self, topology: Topology) -> frozenset[Claim]:
+        return frozenset({guest_claim("the disks of DRBD", self.node)})
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        resource_settings(cluster, self.resource)
+        minor = drbd.minor(cluster.topology, self.resource)
+        self._run(cluster, f"cd {_MODULE_PARAMETERS} && echo 100 > fault_rate && echo {1 << minor} > fault_devs && "
+                           f"echo {_ALL_IO} > enable_faults")
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        waited = self._wait_for_disk_state(cluster, ("Failed", "Diskless"), since_ns)
+        return {"disk": cluster.agents.drbd_of(self.node, self.resource).get("disk"), "waited_s": round(waited, 3)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        if is_up_after_boot(cluster, self.node):
+            self._run(cluster, f"echo 0 > {_MODULE_PARAMETERS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
+                               f"Diskless/*) drbdadm attach {self.resource};; esac")
+            if self.node not in configured_nodes(cluster, self.resource):
+                # DRBD failed to start there, and the cluster retries only after a cleanup.
+                with contextlib.suppress(FencelineError):
+                    cluster.stack.cleanup()
+
+
+@fault
+@dataclass(frozen=True)
+class DrbdResync(OneShot, _ReplicaFault):
+    """Invalidates the replica of the DRBD ``resource`` on ``node``, which forces a full resync while the service keeps
+    running.
+    """
+
+    name: ClassVar[str] = "drbd-resync"
+    samples: ClassVar[tuple[str, ...]] = ("node={standby} resource={drbd}",)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the replica of <resource> on <node> is invalidated"),)
+
+    def impact(self, topology: Topology) -> Impact:
+        # The judge sees from the disk state how long the replica is inconsistent.
+        return Impact()
+
+    def inject(self, cluster: ClusterHandle) -> None:
+        resource_settings(cluster, self.resource)
+        if cluster.agents.drbd_of(self.node, self.resource).get("role") == "Primary":
+            raise FaultError(f"{self.node} is primary of {self.resource}: only the secondary's replica can be invalidated")
+        self._run(cluster, f"drbdadm invalidate {self.resource}")
+
+    def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
+        waited = self._wait_for_disk_state(cluster, ("Inconsistent",), since_ns)
+        return {"disk": "Inconsistent", "kib": cluster.agents.drbd_of(self.node, self.resource).get("kib"),
+                "waited_s": round(waited, 3)}
+
+    def heal(self, cluster: ClusterHandle) -> None:
+        """Do nothing, because DRBD resynchronises by itself."""
